@@ -193,8 +193,8 @@ func TestAChownNamesWhatARunningContainerKeepsMounted(t *testing.T) {
 		s.As("alice", ledger.Admin)
 
 		always := []string{"given container box bob carol", "readable container box bob carol", "unreadable container box bob bob", "cannot-start container box carol"}
-		mounts := []string{"readable host path " + s.root + "/bob/work  carol", "readable dataset scans@1 bob carol"}
-		wantPlan(s.World, wire.Post, chown, slices.Concat(always, mounts)...)
+		wantPlan(s.World, wire.Post, chown, always...)
+		s.WantWords(askPlan(s.World, http.StatusOK, wire.Post, chown).Body, "container box mounts "+s.root+"/bob/work, dataset ", "scans@1, so only admins can enter it")
 		plan := apitest.Read[protocol.Plan](s.World, askPlan(s.World, http.StatusOK, wire.Post, chown))
 
 		// The container's end closes those mounts, and does not outdate the approval.

@@ -153,6 +153,11 @@ var plays = map[string]func(s *stage) refusal{
 		s.keepSecret(s.n1.Create("web", apitest.Busybox))
 		return s.asks(wire.Post, "/containers/create?name=web", apitest.Busybox)
 	},
+	"logs of another user's container": func(s *stage) refusal {
+		s.as("carol")
+		s.n1.Create("web", apitest.Busybox)
+		return s.asks(wire.Get, "/containers/web/logs?stdout=1", "")
+	},
 	"remove a dataset that is in use": func(s *stage) refusal {
 		s.n1.AddDataset("images", "bob", map[string]string{"a": "text"})
 		s.as("alice")

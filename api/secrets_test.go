@@ -200,29 +200,8 @@ func TestMistakesAndHealthChecksShowNoValue(t *testing.T) {
 			`"Config":{"Env":["UNSET","`+marked+`"],"Labels":{"ddocker.secrets":"HF_TOKEN"}}}`)
 		h.Want(http.StatusOK, marked+"@hub", wire.Get, "/containers/job/json", "")
 		w.As("bob", ledger.Member)
-		if got := h.Want(http.StatusOK, `["UNSET","***"]`, wire.Get, "/containers/job/json", ""); strings.Contains(got.Body, marked) {
+		if got := h.Want(http.StatusOK, `"Env":[]`, wire.Get, "/containers/job/json", ""); strings.Contains(got.Body, marked) {
 			t.Errorf("bob reads %s", got.Body)
-		}
-	})
-}
-
-func TestOnlyTheOwnerLetsPsShowTheEnvironment(t *testing.T) {
-	apitest.InWorld(t, 1, func(w *apitest.World) {
-		h := w.Hosts[0]
-		w.As("carol", ledger.Member)
-		id := h.Create("job", apitest.Busybox)
-		h.ReplaceAnswer("/containers/"+id+"/top", `{"Titles":["PID"]}`)
-		for args, plain := range map[string]bool{
-			"": true, "-ef": true, "aux": true, "-auxww": true, "-eo pid,user,args": true,
-			"e": false, "auxe": false, "-ex": false, "-ef e": false, "-ef -u": false, "-o pid,environ": false, "-o pid e": false,
-		} {
-			path := "/containers/job/top?ps_args=" + url.QueryEscape(args)
-			w.As("carol", ledger.Member)
-			h.Want(http.StatusOK, "PID", wire.Get, path, "")
-			w.As("bob", ledger.Member)
-			if got := h.Ask(wire.Get, path, ""); (got.Status == http.StatusOK) != plain {
-				t.Errorf("ps %s: %d %s", args, got.Status, got.Body)
-			}
 		}
 	})
 }

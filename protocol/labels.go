@@ -11,6 +11,9 @@ const (
 	LabelSecrets = "ddocker.secrets"
 )
 
+// VariableKey is the secret variable in which the members of a job with --mpi have the job's key.
+const VariableKey = "DDOCKER_JOB_KEY"
+
 // LabelSpread, with the value false, keeps a network on one host.
 const LabelSpread = "ddocker.spread"
 

@@ -44,8 +44,6 @@ type Effect struct {
 	// IsLastCopy marks a backup that may have the last copy of its files.
 	IsLastCopy bool `json:",omitempty"`
 
-	// IsWhileRunning marks a mount that is readable only until its container ends.
-	IsWhileRunning bool `json:",omitempty"`
 	// OwnersName is what the owner calls a volume.
 	OwnersName string `json:"-"`
 }
@@ -170,7 +168,7 @@ const QueryPaths = "expect-paths"
 func (p *Plan) PathsDigest() string {
 	digest := sha256.New()
 	for _, e := range p.Effects {
-		if e.Kind == ItemHostPath && !e.IsWhileRunning {
+		if e.Kind == ItemHostPath {
 			fmt.Fprintf(digest, "%q%q", e.Hosts, e.Name)
 		}
 	}

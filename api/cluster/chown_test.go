@@ -217,18 +217,19 @@ func TestAGivenContainerRunsOnButStartsOnlyWithItsOwnersPaths(t *testing.T) {
 		time.Sleep(time.Hour) // its host looks at all running containers again
 		w.As("bob", ledger.Member)
 		n1.Want(http.StatusOK, `"Running":true`, wire.Get, "/containers/job/json", "")
+		n1.Want(http.StatusForbidden, "only admins may enter it", wire.Post, "/containers/job/exec", `{"Cmd":["ls"]}`)
 		n1.Want(http.StatusNoContent, "", wire.Post, "/containers/job/stop", "")
 		n1.Want(http.StatusForbidden, "bind_roots", wire.Post, "/containers/job/start", "")
 	})
 }
 
-func TestChownSaysWhichSecretsItGivesAway(t *testing.T) {
+func TestChownSaysWhichSecretsStayBehind(t *testing.T) {
 	withUsers(t, func(w *apitest.World, n1, _ *apitest.Host) {
 		w.As("carol", ledger.Member)
 		n1.Create("kept", `{"Image":"busybox","Env":["A=1"],"Labels":{"ddocker.secrets":"A"}}`)
 		n1.Create("plain", `{"Image":"busybox","Env":["A=1"]}`)
 		n1.Create("job", `{"Image":"busybox","Env":["A=1","B=2"],"Labels":{"ddocker.secrets":"A, B"}}`)
-		chown(w, http.StatusOK, `"Warnings":["bob can then read: 2 secrets of carol: A, B (consider revoking)"]`,
+		chown(w, http.StatusOK, `2 secrets of carol: A, B (not handed over)","a container's secrets are empty from its next start on`,
 			"to=bob&kind=container&names=job&names=plain")
 	})
 }

@@ -135,7 +135,7 @@ func (a *Cluster) addUsage(c *fleet.Call, all *usage, on fleet.Host, told *hostU
 	if told.Containers != nil {
 		// The only error is an engine's refusal, and this engine has answered.
 		rows, _ := a.containers.HostRows(fleet.Answer{Host: on, Body: told.Containers}, wire.Filters{}, true, positions, nil)
-		for _, r := range rows {
+		for _, r := range a.containers.HideInRows(c, rows, nil) {
 			if sees(r.Owner) {
 				all.containers = append(all.containers, r.Data)
 			}
@@ -143,11 +143,17 @@ func (a *Cluster) addUsage(c *fleet.Call, all *usage, on fleet.Host, told *hostU
 	}
 	for _, r := range a.objects.VisibleVolumes(on.ID, told.Volumes) {
 		if a.objects.MaySeeObject(c, ledger.Volume, r) {
+			a.objects.HideSettings(c, a.objects.RowObject(ledger.Volume, r), r)
 			all.volumes = append(all.volumes, r)
 		}
 	}
 	if !a.OnlyOwn(c) { // the build cache has no owners
 		all.builds = append(all.builds, told.BuildCache...)
+	}
+	if !c.Caller.Admin() {
+		for _, r := range told.BuildCache {
+			r["Description"] = wire.Raw(wire.Hidden) // it is a step of somebody's Dockerfile
+		}
 	}
 	all.old = all.old || told.BuilderSize != nil
 }

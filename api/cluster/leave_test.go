@@ -100,11 +100,14 @@ func TestALostContainerIsForgottenByItsOwnerAlone(t *testing.T) {
 				t.Errorf("%s: the list is %s", what, got)
 			}
 			for path, status := range map[string]int{"/containers/web/json": http.StatusOK, "/ddocker/why/web": http.StatusOK, "/containers/web/logs?stdout=1": http.StatusNotImplemented} {
+				isTold := c.sees
 				if !c.sees {
 					status = http.StatusNotFound
+				} else if strings.Contains(path, "/logs") && !c.who.Manages("carol") {
+					status, isTold = http.StatusForbidden, false
 				}
 				got := w.AsCaller(c.who, wire.Get, path, "")
-				if got.Code != status || strings.Contains(got.Body.String(), "it was on host n2, which was removed at ") != c.sees {
+				if got.Code != status || strings.Contains(got.Body.String(), "it was on host n2, which was removed at ") != isTold {
 					t.Errorf("%s: %s: %d %s", what, path, got.Code, got.Body)
 				}
 			}

@@ -17,6 +17,7 @@ import (
 	"ddocker/consensus"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
+	"ddocker/machine/gpu"
 	"ddocker/protocol"
 	"ddocker/sched"
 )
@@ -293,10 +294,24 @@ func (a *Cluster) smi(w http.ResponseWriter, c *fleet.Call) error {
 		return wire.Refusef(http.StatusNotFound, "No such node: %s: see \"ddocker nodes\"", ref)
 	case id != a.Cfg.Self && !a.Cfg.Alive(id):
 		return wire.Refusef(http.StatusServiceUnavailable, "host %s does not answer: see \"ddocker nodes\"", ref)
+	case gpu.NamesProcesses(c.URL.Query()[local.QueryArg]) && a.hasGPUsOfOthers(c, id):
+		return wire.Forbidden(`nvidia-smi would name the programs in other users' containers on host %s: `+
+			`use "ddocker nvidia-smi" without a host, or options that list no processes, such as "-q -d MEMORY"`, ref)
 	}
 	out := *c
 	out.Row = &fleet.Route{Path: local.PathSMI}
 	out.Version = ""
 	a.Send(w, &out, id, "")
 	return nil
+}
+
+// hasGPUsOfOthers reports whether a container on a node has a GPU, and belongs to someone whom the caller does not manage.
+func (a *Cluster) hasGPUsOfOthers(c *fleet.Call, node string) bool {
+	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool {
+		isPlaced := slices.ContainsFunc(l.Live(node), func(p *ledger.Placement) bool { return len(p.Grant.GPUs) > 0 && !c.Caller.Manages(p.Owner) })
+		n := l.Node(node)
+		return isPlaced || n != nil && slices.ContainsFunc(n.Observed.Containers, func(o ledger.UnmanagedContainer) bool {
+			return len(o.Grant.GPUs) > 0 && !c.Caller.Manages(l.UnmanagedOwners()[o.ID])
+		})
+	})
 }

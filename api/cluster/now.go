@@ -107,12 +107,29 @@ func (a *Cluster) showNow(w http.ResponseWriter, c *fleet.Call) error {
 		if comma = ","; onlyOwn {
 			out.Write(h.onlyOf(who.Name))
 		} else {
-			out.Write(h.whole)
+			out.Write(h.withoutReasons(who))
 		}
 	}
 	out.WriteString("]}\n")
 	out.Flush() // an error means that the client has gone
 	return nil
+}
+
+// withoutReasons returns the JSON for a caller who sees what others have, but not why their containers could not start.
+func (h *hostPart) withoutReasons(who fleet.Caller) []byte {
+	isPrivate := func(c protocol.NowContainer) bool { return c.Why != "" && !who.Manages(c.Owner) }
+	if !slices.ContainsFunc(h.Containers, isPrivate) {
+		return h.whole
+	}
+
+	seen := h.NowHost
+	seen.Containers = slices.Clone(h.Containers)
+	for i, c := range seen.Containers {
+		if isPrivate(c) {
+			seen.Containers[i].Why = status.HideReason(c.Why)
+		}
+	}
+	return wire.Raw(seen)
 }
 
 // onlyOf returns the JSON for a user who may not see what others have. It is kept in narrow, by user; all

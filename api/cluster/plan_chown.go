@@ -52,20 +52,20 @@ func (a *Cluster) planGift(ctx context.Context, command *chownPlan) (things []le
 
 	forecasts := a.addBlocked(ctx, &plan, fleet.Supposed{User: to, Given: things}, affected)
 
-	// The new owner can also read a container's secrets and mounts.
+	a.addSecrets(ctx, &plan, to)
+
+	// The new owner can also read a container's mounts.
 	opened := plan.Select(func(e protocol.Effect) bool {
 		return e.Change == protocol.ChangeReadable && e.Kind == protocol.ItemContainer
 	}).Effects
-	plan.Add(a.listSecrets(ctx, opened)...)
 	for _, container := range opened {
 		for _, name := range forecasts[container.ID].Ownerless {
 			volume := protocol.Effect{Kind: protocol.ItemVolume, Name: name, Hosts: container.Hosts, Detail: "through container " + container.Name}
 			plan.Add(volume.For(to, protocol.ChangeReadable))
 		}
-		for _, mount := range forecasts[container.ID].StillMounted {
-			mount.Hosts, mount.IsWhileRunning = container.Hosts, true
-			mount.Detail = fmt.Sprintf("through %s, until it is stopped", container.Name)
-			plan.Add(mount.For(to, protocol.ChangeReadable))
+		if mounts := forecasts[container.ID].StillMounted; len(mounts) > 0 {
+			plan.Warn(fmt.Sprintf("container %s mounts %s, so only admins can enter it, but its programs and published ports keep that access until it is stopped",
+				container.Name, nameFirst(mounts)))
 		}
 	}
 	plan.Warn(a.warnOfQuota(things, to)...)

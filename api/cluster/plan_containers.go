@@ -99,12 +99,16 @@ func (a *Cluster) addBlocked(ctx context.Context, plan *protocol.Plan, change fl
 	return forecasts
 }
 
-// listSecrets returns the secrets of containers that get a new reader, as far as their hosts answer.
-func (a *Cluster) listSecrets(ctx context.Context, opened []protocol.Effect) (effects []protocol.Effect) {
-	if len(opened) == 0 {
-		return nil
+// addSecrets adds the secrets that stay behind when the plan's containers are given away, as far as their hosts answer.
+func (a *Cluster) addSecrets(ctx context.Context, plan *protocol.Plan, to string) {
+	given := plan.Select(func(e protocol.Effect) bool {
+		return e.Change == protocol.ChangeGiven && e.Kind == protocol.ItemContainer
+	}).Effects
+	if len(given) == 0 {
+		return
 	}
-	labels := map[string]string{} // by the containers' IDs
+
+	secrets := map[string][]string{} // their names, by the containers' IDs
 	query := url.Values{"all": {"1"}, "filters": {wire.Filters{"label": {protocol.LabelSecrets}}.String()}}
 	for _, one := range a.Hosts.Each(ctx, wire.PathContainers, query) {
 		var list []struct {
@@ -115,21 +119,25 @@ func (a *Cluster) listSecrets(ctx context.Context, opened []protocol.Effect) (ef
 			continue // addBlocked names the host
 		}
 		for _, container := range list {
-			labels[container.ID] = container.Labels[protocol.LabelSecrets]
+			if container.Labels[protocol.LabelOwner] != to { // otherwise they return to their owner
+				secrets[container.ID] = engine.Secrets{Labels: container.Labels}.Names()
+			}
 		}
 	}
 
 	seen := map[[2]string]bool{} // all members of a sweep have the same secrets
-	for _, container := range opened {
-		for _, name := range engine.SecretNames(labels[container.ID]) {
+	for _, container := range given {
+		for _, name := range secrets[container.ID] {
 			if key := [2]string{container.Owner, name}; !seen[key] {
 				seen[key] = true
-				secret := protocol.Effect{Kind: protocol.ItemSecret, Name: fmt.Sprintf("%.100s", name), Owner: container.Owner, Detail: "consider revoking"}
-				effects = append(effects, secret.For(container.User, protocol.ChangeReadable))
+				secret := protocol.Effect{Kind: protocol.ItemSecret, Name: fmt.Sprintf("%.100s", name), Owner: container.Owner}
+				plan.Add(secret.As(protocol.ChangeKept, "not handed over"))
 			}
 		}
 	}
-	return effects
+	if len(seen) > 0 {
+		plan.Warn("a container's secrets are empty from its next start on: until then only admins can enter it, and only they can read what it has logged so far")
+	}
 }
 
 // listNewPaths returns the approved paths that the new owner could not have mounted.

@@ -28,7 +28,7 @@ func askedAs(row *fleet.Route, session string) string {
 	switch row.May {
 	case fleet.Open, fleet.Lists, fleet.Admins:
 		ref = "n1"
-	case fleet.SeeSession, fleet.OwnSession:
+	case fleet.OwnSession:
 		ref = session
 	}
 	if row.May&fleet.OfWhat == fleet.OfDataset {

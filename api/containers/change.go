@@ -40,6 +40,9 @@ func (a *Containers) upload(w http.ResponseWriter, c *fleet.Call) error {
 	if err != nil {
 		return err
 	}
+	if err := a.CheckEntry(c, t); err != nil {
+		return err
+	}
 	if a.hasVolumesAway(t.Placement) {
 		answer := &wire.Recorder{Headers: http.Header{}, Status: http.StatusOK}
 		a.Send(answer, c, t.Node, t.Container)
@@ -212,7 +215,7 @@ func (a *Containers) rename(w http.ResponseWriter, c *fleet.Call) error {
 	if _, err := a.Decide(c.Context(), ledger.Command{Rename: &ledger.Rename{Placement: t.Placement.ID, Name: name}}); err != nil {
 		var taken *ledger.Refusal
 		if errors.As(err, &taken) && taken.Code == ledger.Conflict {
-			err = taken.Between("Error when allocating new name: ", "")
+			err = a.adviseOtherName(c, name, nil, taken.Between("Error when allocating new name: ", ""))
 		}
 		return err
 	}
@@ -240,7 +243,7 @@ func (a *Containers) rename(w http.ResponseWriter, c *fleet.Call) error {
 func (a *Containers) renameUnmanaged(w http.ResponseWriter, c *fleet.Call, t ledger.Target, name string) error {
 	taken := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Refusal { return l.NameTaken(name) })
 	if taken != nil && name != t.Name {
-		return taken
+		return a.adviseOtherName(c, name, nil, taken)
 	}
 	a.Send(w, c, t.Node, t.Container)
 	return nil

@@ -80,7 +80,7 @@ func (cr *creation) conclude() (*wire.Recorder, error) {
 	case isFull(cr.err):
 		return nil, cr.explainFull(cmp.Or(cr.unsureMove, cr.err))
 	case cr.err != nil:
-		return nil, a.CallVolumes(c).InRefusal(a.adviseOtherName(o, cr.err))
+		return nil, a.CallVolumes(c).InRefusal(a.adviseOtherName(c, o.Reserve.Name, o.Reserve.Job, cr.err))
 	case a.isWrongAnywhere(o, cr.answer):
 		return a.WithoutHost(cr.answer, o.last.node), nil
 	}

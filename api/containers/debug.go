@@ -49,6 +49,7 @@ func (a *Containers) createCopy(w http.ResponseWriter, c *fleet.Call) error {
 	if err != nil {
 		return err
 	}
+	inspection = replaceForeignSecrets(inspection, t.Owner(), "")
 	asked := editInspection(inspection, t.Placement, a.objects.ClientNetworkIDs(t.Node), nil) // volumes keep the engine's names
 	order, err := a.orderCopy(c, t, addOrigin(asked, a.Hosts.Name(t.Node)), image, &size)
 	defer a.cleanUpCopy(ctx, c, t, image, order)

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"sync/atomic"
 	"time"
 
+	"ddocker/api/local"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 )
@@ -47,6 +49,15 @@ func (a *Containers) checkRun(ctx context.Context, container string) error {
 	if verdict == nil {
 		return err
 	}
+
+	// A service that its policy has started goes on, without them.
+	if errors.Is(verdict, local.ErrForeignSecrets) {
+		answer, err := a.Request(ctx, wire.Post, a.Cfg.Self, "/containers/"+container+"/restart", url.Values{"t": {"0"}}, nil)
+		if err == nil && answer.Status == http.StatusNoContent {
+			return nil
+		}
+	}
+
 	a.Log.Error("killing container: its owner may not use one of its resources", "container", ledger.Short(container), "why", verdict)
 	answer, err := a.Request(ctx, wire.Post, a.Cfg.Self, "/containers/"+container+"/kill", nil, nil)
 	if err == nil && answer.Status >= http.StatusInternalServerError { // the others say that it has ended

@@ -20,7 +20,7 @@ import (
 
 // inspectContainer answers as the container's engine does, but with the cluster's IDs of networks
 // and the caller's names of volumes. It leaves out the cores and device rules that the cluster
-// itself has set, and the values of variables unless the caller may read them.
+// itself has set, and what the caller may not read.
 func (a *Containers) inspectContainer(w http.ResponseWriter, c *fleet.Call) error {
 	r, err := a.Read(c, c.Container.Target)
 	switch {
@@ -47,6 +47,9 @@ func (a *Containers) inspectContainer(w http.ResponseWriter, c *fleet.Call) erro
 // showInspection returns an inspection, which must be valid JSON, as the caller sees it.
 func (a *Containers) showInspection(c *fleet.Call, s status.Status, text []byte) []byte {
 	t := s.Target
+	if !c.Caller.Admin() { // first, while the label still says whose they are
+		text = replaceForeignSecrets(text, t.Owner(), wire.Hidden)
+	}
 	text = editInspection(text, t.Placement, a.objects.ClientNetworkIDs(t.Node), a.CallVolumes(c))
 	if p := t.Placement; p != nil && (p.Backup != nil || bytes.Contains(text, []byte(protocol.LabelBackup))) {
 		text = showBackup(text, p)
@@ -64,19 +67,7 @@ func (a *Containers) showInspection(c *fleet.Call, s status.Status, text []byte)
 	text = showMoveInInspection(text, s)
 	text = showAddressInInspection(text, a.onlyAddress(t.Node))
 	text = addOrigin(text, a.Hosts.Name(t.Node))
-	if !a.ReadsEnv(c, t) {
-		text = hideValues(text)
-	}
-	return text
-}
-
-// hideValues hides the values of variables in an inspection, and the output of health checks, which may repeat
-// a secret.
-func hideValues(inspection []byte) []byte {
-	if labels := wire.Field(inspection, "Config/Labels"); labels != nil && len(wire.Field(labels, protocol.LabelSecrets)) > len(`""`) {
-		inspection = wire.Set(inspection, "State/Health/Log/*/Output", wire.Hidden)
-	}
-	return wire.EditString(inspection, "Config/Env/*", wire.HideValue)
+	return a.hideInInspection(c, s, text)
 }
 
 // editInspection returns an inspection, which must be valid JSON, as the client sees it.

@@ -94,13 +94,26 @@ func (a *Containers) awaitPrevious(ctx context.Context, o *Order) {
 	})
 }
 
-// adviseOtherName adds to the refusal of a name that a job's member has. Docker's own advice would remove the job's results.
-func (a *Containers) adviseOtherName(o *Order, err error) error {
+// adviseOtherName adds to the refusal of a name that another user or a job's member has. Docker's own advice cannot be followed
+// then, or would remove the job's results.
+func (a *Containers) adviseOtherName(c *fleet.Call, name string, job *ledger.Job, err error) error {
 	if !wire.IsRefused(err, ledger.Conflict) {
 		return err
 	}
-	if p := a.FindRecord(o.Reserve.Name, ledger.Present).Placement; p == nil || p.Job == nil || p.Name != o.Reserve.Name {
-		return err
+	refusal, rival := ledger.RefusalIn(err), a.FindRecord(name, ledger.Present).Target
+	if job != nil && rival.Name != name {
+		if members := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.Members(job.Name) }); len(members) > 0 {
+			return a.ExplainConflict(c, refusal, members[0].Owner)
+		}
 	}
-	return ledger.RefusalIn(err).WithAdvice(" To keep that container's results, choose another --name instead, or leave the name out.")
+
+	switch {
+	case rival.Name != name:
+		return err
+	case rival.Owner() != c.Caller.Name:
+		return a.ExplainConflict(c, refusal, rival.Owner())
+	case rival.Placement != nil && rival.Placement.Job != nil:
+		return refusal.WithAdvice(" To keep that container's results, choose another --name instead, or leave the name out.")
+	}
+	return err
 }

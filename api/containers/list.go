@@ -65,7 +65,7 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) error 
 		return err
 	}
 	limit, _ := strconv.Atoi(query.Get("limit")) // like engines, take anything else for no limit
-	if len(ages) > 0 || len(owners)+len(accounts)+len(jobs) > 0 || a.OnlyOwn(c) {
+	if len(ages) > 0 || len(owners)+len(accounts)+len(jobs) > 0 || a.OnlyOwn(c) || len(f["label"]) > 0 && limit > 0 {
 		query.Del("limit")
 		query.Set("all", strconv.FormatBool(limit > 0 || wire.ParseBool(query.Get("all"))))
 	}
@@ -87,7 +87,8 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) error 
 			return err
 		}
 		list = slices.DeleteFunc(append(list, a.listMovedEnds(c, one, q)...), func(r containerRow) bool {
-			return !sees(r.Owner) || r.idle && !q.admitsIdle(r.end)
+			isSeen := sees(r.Owner) || a.readsRow(c, r)
+			return !isSeen || r.idle && !q.admitsIdle(r.end)
 		})
 		rows = append(rows, a.ofAges(c.Context(), one.ID, list, ages)...)
 	}
@@ -110,6 +111,7 @@ func (a *Containers) ListContainers(w http.ResponseWriter, c *fleet.Call) error 
 		a.listings.note(rows)
 	}
 	a.Cfg.Log.View(func(l *ledger.Ledger) { showComposeImages(l, rows) })
+	rows = a.HideInRows(c, rows, f)
 	slices.SortStableFunc(rows, newestFirst)
 	if limit > 0 {
 		rows = rows[:min(limit, len(rows))]

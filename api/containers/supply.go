@@ -36,7 +36,7 @@ func (a *Containers) Prepare(ctx context.Context, t ledger.Target) (ledger.Targe
 	// A container that has kept its place may be recreated at its start, too. Claim has prepared one that rested.
 	p := now.Placement
 	keptDatasets := p.IsMade() && len(p.Data) > 0 && t.Placement.State() == ledger.StateHolding
-	if mayBeRecreated := wantsGPUs(p) || keptDatasets; !mayBeRecreated || a.StateOf(ctx, p) == "running" {
+	if mayBeRecreated := wantsGPUs(p) || keptDatasets || p.IsMade() && p.WasGiven(); !mayBeRecreated || a.StateOf(ctx, p) == "running" {
 		return now, nil
 	}
 	if other, ok := a.findSupply(ctx, now); ok {

@@ -2,7 +2,6 @@ package containers
 
 import (
 	"net/http"
-	"regexp"
 
 	"github.com/docker/docker/api/types/container"
 
@@ -10,16 +9,8 @@ import (
 	"ddocker/api/wire"
 )
 
-// psColumn matches the columns of ps that say nothing of a process's environment.
-const psColumn = `(pid|ppid|pgid|sid|tid|user|uid|group|gid|comm|cmd|args|command|state?|s|tty|time|etimes?|l?start|stime|rss|vsz|p(cpu|mem)|%(cpu|mem)|ni(ce)?|pri|psr|nlwp|wchan)`
-
-// plainPS matches arguments with which ps shows no environment. It lists what is known to be safe, because
-// ps reads arguments that it does not understand a second time in BSD's syntax: there, even the e of "-ex"
-// asks for the environment.
-var plainPS = regexp.MustCompile(`^(|-[eA](f|F|l|lf|fl|fww)?|-?[auxwf]+|-[eA]?o ` + psColumn + `(,` + psColumn + `)*)$`)
-
 // listProcesses passes on a request for a container's processes. The engine runs ps with the caller's
-// arguments.
+// arguments, which can show the variables, so sharing a job does not open this.
 func (a *Containers) listProcesses(w http.ResponseWriter, c *fleet.Call) error {
 	r, err := a.ReachToRead(c, c.Container.Target)
 	t, away := r.Target, r.Away
@@ -32,8 +23,8 @@ func (a *Containers) listProcesses(w http.ResponseWriter, c *fleet.Call) error {
 	case away != nil:
 		return away.Refusal
 	}
-	if !a.ReadsEnv(c, t) && !plainPS.MatchString(c.URL.Query().Get("ps_args")) {
-		return wire.Forbidden(`these options of ps could show the container's environment, which only its owner and admins may read: use no options, "aux", or "-o pid,user,args"`)
+	if err := a.CheckEntry(c, t); err != nil {
+		return err
 	}
 	a.Send(w, c, t.Node, t.Container)
 	return nil

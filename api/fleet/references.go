@@ -21,7 +21,12 @@ func (a *Fleet) OwnContainer(c *Call, ref string) (id string, err error) {
 	if t.Container == "" {
 		return "", &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("container %s is still being created: try again in a moment", ref)}
 	}
-	return t.Container, nil
+
+	// A link copies its variables even if it is started later, and a shared namespace shows them.
+	if in, err := a.inspectGiven(c, t); err == nil && in.Config.AreForeignTo(t.Owner()) {
+		return "", refuseForeignSecrets(t, "join another container to it")
+	}
+	return t.Container, a.CheckEntry(c, t)
 }
 
 // OwnLinks applies OwnReferences to the links of the endpoint under the key. On a user's network a link

@@ -46,7 +46,6 @@ const (
 	SeeContainer  = Sees | OfContainer
 	ReadContainer = Reads | OfContainer
 	OwnContainer  = Owns | OfContainer
-	SeeSession    = Sees | OfSession
 	OwnSession    = Owns | OfSession
 	ReadImage     = Reads | OfImage
 	OwnImage      = Owns | OfImage

@@ -31,10 +31,15 @@ func (a *Fleet) WhyAbsent(node string) status.Reach {
 
 // ReaderOf returns the caller as the reader of what is said about the call's container.
 func (a *Fleet) ReaderOf(c *Call) status.Reader {
-	sees := a.Visibility(c)
+	sees, reads := a.Visibility(c), a.ReadsContainer(c, c.Container.Target)
 	return status.Reader{
 		Sees: sees, Manages: c.Caller.Manages(c.Container.Owner()), NameVolumes: a.CallVolumes(c).InText,
-		HideNames: func(l *ledger.Ledger, message string) string { return ParseSentence(l, message).For(sees) },
+		HideNames: func(l *ledger.Ledger, message string) string {
+			if !reads {
+				return status.HideReason(message)
+			}
+			return ParseSentence(l, message).For(sees)
+		},
 	}
 }
 

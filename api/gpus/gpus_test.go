@@ -368,6 +368,19 @@ func TestUsersWithTheirOwnInSightSeeNoOthersOnGPUs(t *testing.T) {
 		w.As("alice", ledger.Admin)
 		apitest.WantList(t, "an admin sees", words(), "GPU-n1 held of carolcarol 10carol 11", "GPU-n1b held of bobbob 20bob 21", "GPU-n2 free")
 		w.Hosts[0].Want(http.StatusOK, "cards of n1", wire.Get, "/ddocker/nvidia-smi?host=n1", "")
+
+		// By default, users see who has a GPU, but not which programs run there.
+		w.SetVisibility("all")
+		w.As("bob", ledger.Member)
+		var programs []string
+		for _, r := range w.Hosts[1].GPUs() {
+			for _, p := range r.Processes {
+				programs = append(programs, p.Owner+":"+p.Command)
+			}
+		}
+		apitest.WantList(t, "bob reads", programs, "carol:***", ":outside", "bob:train", ":outside")
+		w.Hosts[0].Want(http.StatusForbidden, "other users' containers", wire.Get, "/ddocker/nvidia-smi?host=n1", "")
+		w.Hosts[0].Want(http.StatusOK, "cards of n1", wire.Get, "/ddocker/nvidia-smi?host=n1&arg=-L", "")
 	})
 }
 

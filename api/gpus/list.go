@@ -155,8 +155,16 @@ func read64(n int64) *int64 {
 }
 
 // hideOthers removes from the rows what the caller may not see: the containers and processes of
-// others, and why a GPU is busy.
+// others, and why a GPU is busy. The programs in the containers of others are never named.
 func (a *GPUs) hideOthers(c *fleet.Call, rows []gpuRow) {
+	for i := range rows {
+		for j, p := range rows[i].Processes {
+			if p.Container != "" && !c.Caller.Manages(p.Owner) {
+				rows[i].Processes[j].Command = wire.Hidden
+			}
+		}
+	}
+
 	if !a.OnlyOwn(c) {
 		return
 	}

@@ -13,6 +13,7 @@ import (
 	"ddocker/api/admission"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/machine/engine"
 )
 
 // One function, check, decides whether a container may be used under the rules of its present owner. Its holder asks at every
@@ -33,7 +34,13 @@ type subject struct {
 	// networks are those that the engine joins by name at a start. The name of a removed one may be another user's by now.
 	networks []string
 	data     dataLinks
+	secrets  engine.Secrets
 }
+
+// ErrForeignSecrets is the refusal of a run with the secrets of a former owner.
+var ErrForeignSecrets = wire.Forbidden(`the container has the secrets of its former owner, and cannot start with them: "ddocker commit" saves its files without them`)
+
+func (s *subject) hasForeignSecrets() bool { return s.p != nil && s.secrets.AreForeignTo(s.p.Owner) }
 
 // check returns an error unless the container's owner may use it in this way now: her networks, volumes and datasets, the paths
 // as they resolve, her privileges, and for a start that she is still a user. It returns the paths, also with most refusals.
@@ -52,6 +59,10 @@ func (l *Local) check(ctx context.Context, s *subject, use ledger.Occasion) ([]h
 	}
 	if err := l.CheckOwner(s.p, use); err != nil {
 		return paths, err
+	}
+	// One with a placement is recreated without them.
+	if use.Starts() && use != ledger.OnDebug && s.hasForeignSecrets() && s.p.ID == "" {
+		return paths, ErrForeignSecrets
 	}
 
 	for _, path := range paths {
@@ -112,6 +123,7 @@ func (l *Local) findSubject(ctx context.Context, container string) (*subject, er
 func (l *Local) inspectSubject(ctx context.Context, container string, s *subject) (err error) {
 	var has struct {
 		mounts
+		Config     engine.Secrets
 		HostConfig struct {
 			NetworkMode string
 			VolumesFrom []string
@@ -122,7 +134,7 @@ func (l *Local) inspectSubject(ctx context.Context, container string, s *subject
 		return err
 	}
 
-	s.mounts, s.hasLenders = has.mounts, len(has.HostConfig.VolumesFrom) > 0
+	s.mounts, s.secrets, s.hasLenders = has.mounts, has.Config, len(has.HostConfig.VolumesFrom) > 0
 	s.networks = slices.Sorted(maps.Keys(has.NetworkSettings.Networks))
 	if len(s.networks) == 0 { // engine 20.10 falls back on it
 		s.networks = []string{has.HostConfig.NetworkMode}

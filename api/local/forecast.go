@@ -9,7 +9,6 @@ import (
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
-	"ddocker/protocol"
 )
 
 const (
@@ -45,7 +44,7 @@ type Forecast struct {
 	// IsCopyRefused says that no files can be copied out of it, because an engine mounts everything for that.
 	IsCopyRefused bool
 	// StillMounted has the paths and datasets that its owner may not mount, but that it keeps because it is running.
-	StillMounted []protocol.Effect
+	StillMounted []string
 	// Ownerless lists the mounted named volumes that have no owner. The container's owner can read them.
 	Ownerless []string
 }
@@ -123,17 +122,16 @@ func (l *Local) mayBeRunning(ctx context.Context, container string) bool {
 	return l.Inspect(ctx, container, &run) != nil || run.State.Running
 }
 
-func listRefusedMounts(lg *ledger.Ledger, s *subject, paths []hostPath) (mounts []protocol.Effect) {
+func listRefusedMounts(lg *ledger.Ledger, s *subject, paths []hostPath) (mounts []string) {
 	for _, path := range paths {
 		if !path.isFree && !path.allows(path.real) {
-			mounts = append(mounts, protocol.Effect{Kind: protocol.ItemHostPath, Name: path.source})
+			mounts = append(mounts, path.source)
 		}
 	}
 
 	for _, target := range lg.UnreadableData(s.p) {
 		at := slices.IndexFunc(s.p.Data, func(m ledger.DataMount) bool { return m.Target == target })
-		d := lg.Dataset(s.p.Data[at].ID)
-		mounts = append(mounts, protocol.Effect{Kind: protocol.ItemDataset, ID: d.ID, Name: d.Ref().String(), Owner: d.Owner, Version: d.Number})
+		mounts = append(mounts, "dataset "+lg.Dataset(s.p.Data[at].ID).Ref().String())
 	}
 	return mounts
 }

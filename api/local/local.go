@@ -34,8 +34,8 @@ const (
 	// QueryPlacement is the ID of the placement for which a container is created.
 	QueryPlacement = "ddocker.placement"
 
-	// queryArg is an argument of nvidia-smi; it may come several times.
-	queryArg = "arg"
+	// QueryArg is an argument of nvidia-smi; it may come several times.
+	QueryArg = "arg"
 
 	// PathSMI runs nvidia-smi on a node.
 	PathSMI = "/ddocker/local/nvidia-smi"
@@ -289,7 +289,7 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.Method == http.MethodPost && path == "/containers/prune":
 		l.prune(w, r, version)
 	case path == PathSMI:
-		text, err := l.Cfg.SMI(r.Context(), r.URL.Query()[queryArg])
+		text, err := l.Cfg.SMI(r.Context(), r.URL.Query()[QueryArg])
 		switch {
 		case errors.Is(err, gpu.ErrRefused):
 			wire.Fail(w, http.StatusBadRequest, "%s", err)

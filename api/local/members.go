@@ -15,6 +15,7 @@ import (
 
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/machine/engine"
 	"ddocker/protocol"
 )
 
@@ -130,6 +131,18 @@ type logEnd struct {
 
 func (l *Local) readLogEnd(ctx context.Context, container string, entries int, seeksComplaint bool) (logEnd, error) {
 	target := fmt.Sprintf("http://docker/containers/%s/logs?stdout=1&stderr=1&timestamps=1&tail=%d", container, entries)
+
+	// Whoever asks, the lines of a former owner's runs are left out if they may have her secrets.
+	if p := ledger.See(l.Cfg.Log, func(lg *ledger.Ledger) *ledger.Placement { return lg.PlacementOf(container) }); p.WasGiven() {
+		var in struct{ Config engine.Secrets }
+		if err := l.Inspect(ctx, container, &in); err != nil || in.Config.AreForeignTo(p.Owner) {
+			return logEnd{}, err
+		}
+		if emptied := in.Config.Emptied(); !emptied.IsZero() {
+			target += "&since=" + wire.FormatTime(emptied)
+		}
+	}
+
 	r, err := http.NewRequestWithContext(ctx, wire.Get, target, nil)
 	if err != nil {
 		return logEnd{}, err

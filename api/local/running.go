@@ -105,6 +105,11 @@ func (l *Local) judgeStart(ctx context.Context, s *subject, run *runningContaine
 		if verdict == nil && (mayBeByPolicy || lacksData) {
 			verdict = l.CheckOwner(s.p, ledger.OnPolicy)
 		}
+
+		isAfterChown := s.isAdopted || s.p.WasGiven() && !run.beganBefore(s.p.Given)
+		if verdict == nil && mayBeByPolicy && isAfterChown && s.hasForeignSecrets() {
+			verdict = ErrForeignSecrets
+		}
 	}
 	if verdict != nil || len(paths) == 0 {
 		return verdict, nil

@@ -13,6 +13,7 @@ import (
 	"ddocker/api/local"
 	"ddocker/api/objects"
 	"ddocker/api/plans"
+	"ddocker/api/status"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
@@ -171,6 +172,9 @@ func (a *Moves) showMove(w http.ResponseWriter, c *fleet.Call) error {
 	}
 	if !a.SeesOf(c, m.By) {
 		m.By = ""
+	}
+	if !a.ReadsContainer(c, t) {
+		m.Why, m.Unstarted = status.HideReason(m.Why), status.HideReason(m.Unstarted)
 	}
 	m.Why, m.Unstarted = a.Tell(c, ledger.Sentence{{Words: m.Why}}), a.Tell(c, ledger.Sentence{{Words: m.Unstarted}})
 	wire.Reply(w, http.StatusOK, m)

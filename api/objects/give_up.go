@@ -85,6 +85,7 @@ func (a *Objects) inspectAbsent(w http.ResponseWriter, c *fleet.Call, f Found) {
 	r["Containers"] = wire.Raw(containers)
 	a.addContainers(c, f, r)
 	a.labelOwner(ledger.Network, r, nil)
+	a.HideSettings(c, f.Object, r)
 	a.hideContainers(c, r)
 	a.AddOwner(r, f.Object)
 	wire.Reply(w, http.StatusOK, r)

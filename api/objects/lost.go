@@ -134,6 +134,9 @@ func (a *Objects) lostVolumeRows(c *fleet.Call, owners wire.OwnerFilter) (rows [
 			continue
 		}
 		r["Labels"] = wire.Raw(wire.WithOwner(is.Labels, lost.Object.Owner))
+		if !a.showsRow(c, lost.Object, r) {
+			continue
+		}
 		facts := a.factsOf(lost.Object)
 		facts.Node, facts.Lost = lost.Host, true
 		r["Ddocker"] = wire.Raw(facts)

@@ -57,6 +57,9 @@ func (a *Objects) createNetwork(w http.ResponseWriter, c *fleet.Call) error {
 	if driver, _ := wire.StringField(body, "Driver"); driver == "overlay" {
 		err = adviseOnOverlay(answer, err)
 	}
+	if owner := a.OwnerOfObject(ledger.Network, name); owner != "" && wire.IsRefused(err, ledger.Conflict) {
+		err = a.ExplainConflict(c, ledger.RefusalIn(err), owner)
+	}
 	if err != nil {
 		return err
 	}
@@ -119,9 +122,9 @@ func (a *Objects) listNetworks(w http.ResponseWriter, c *fleet.Call) error {
 			return err
 		}
 		for _, r := range list {
-			if a.MaySeeObject(c, ledger.Network, r) && a.labelOwner(ledger.Network, r, owners) {
+			o := a.RowObject(ledger.Network, r)
+			if a.MaySeeObject(c, ledger.Network, r) && a.labelOwner(ledger.Network, r, owners) && a.showsRow(c, o, r) {
 				a.hideContainers(c, r)
-				o := a.RowObject(ledger.Network, r)
 				hideBlock(r, o)
 				a.AddOwner(r, o)
 				rows = append(rows, r)
@@ -235,7 +238,7 @@ func (a *Objects) inspectNetwork(w http.ResponseWriter, c *fleet.Call) error {
 		return err
 	}
 	var r wire.Row
-	if f.Object == nil && !a.OnlyOwn(c) || answer.Status != http.StatusOK || json.Unmarshal(answer.Body.Bytes(), &r) != nil {
+	if f.Object == nil && c.Caller.Admin() || answer.Status != http.StatusOK || json.Unmarshal(answer.Body.Bytes(), &r) != nil {
 		answer.CopyTo(w)
 		return nil
 	}
@@ -245,6 +248,7 @@ func (a *Objects) inspectNetwork(w http.ResponseWriter, c *fleet.Call) error {
 		a.addContainers(c, f, r)
 	}
 	a.labelOwner(ledger.Network, r, nil)
+	a.HideSettings(c, f.Object, r)
 	a.hideContainers(c, r)
 	hideBlock(r, f.Object)
 	a.AddOwner(r, f.Object)

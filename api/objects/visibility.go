@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -146,6 +147,33 @@ func (a *Objects) MaySeeObject(c *fleet.Call, kind ledger.Kind, r wire.Row) bool
 		owner = ""
 	}
 	return a.Visibility(c)(owner)
+}
+
+// HideSettings hides the labels and the driver's options, which may have a password, in the row of a network or volume that is
+// not the caller's. O is nil if the thing has no owner.
+func (a *Objects) HideSettings(c *fleet.Call, o *ledger.Object, r wire.Row) (isHidden bool) {
+	name, _ := wire.StringField(r, "Name") // engines write a string
+	isPredefined := r["Id"] != nil && slices.Contains(wire.Predefined, name)
+	if isPredefined || c.Caller.Manages(cmp.Or(o, &ledger.Object{}).Owner) {
+		return false
+	}
+
+	r["Labels"] = wire.PublicLabels(r["Labels"])
+	for key, path := range map[string]string{"Options": "*", "IPAM": "Options/*"} {
+		if r[key] != nil {
+			r[key] = wire.Set(r[key], path, wire.Hidden)
+		}
+	}
+	return true
+}
+
+// showsRow is [Objects.HideSettings] for the row of a list. It reports whether the row still passes the filters.
+func (a *Objects) showsRow(c *fleet.Call, o *ledger.Object, r wire.Row) bool {
+	if !a.HideSettings(c, o, r) {
+		return true
+	}
+	f, _ := wire.ParseFilters(c.URL.Query().Get("filters")) // engines refuse what cannot be read
+	return f.MatchLabels(r["Labels"])
 }
 
 // hideContainers removes the containers that the caller may not see from a network's row.

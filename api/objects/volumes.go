@@ -106,6 +106,7 @@ func (a *Objects) answerVolume(w http.ResponseWriter, c *fleet.Call, answer *wir
 			a.markUnmanaged(r, c.Volume.Node)
 		}
 		a.labelOwner(ledger.Volume, r, nil)
+		a.HideSettings(c, a.RowObject(ledger.Volume, r), r)
 		a.DescribeVolumes(c, []wire.Row{r})
 		answer.Body.Reset()
 		answer.Body.Write(wire.Raw(r))
@@ -143,7 +144,7 @@ func (a *Objects) listVolumes(w http.ResponseWriter, c *fleet.Call) error {
 	rows = slices.DeleteFunc(a.correctDangling(c, rows), func(r wire.Row) bool {
 		volume, _ := wire.StringField(r, "Name")
 		isSeen := a.MaySeeObject(c, ledger.Volume, r) && !a.isForeignToCompose(c, volume)
-		return !isSeen || a.hideFromCompose(c, r) || !a.labelOwner(ledger.Volume, r, owners)
+		return !isSeen || a.hideFromCompose(c, r) || !a.labelOwner(ledger.Volume, r, owners) || !a.showsRow(c, a.RowObject(ledger.Volume, r), r)
 	})
 	a.DescribeVolumes(c, rows)
 	lost, told, err := a.lostVolumeRows(c, owners)

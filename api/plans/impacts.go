@@ -41,13 +41,11 @@ func Impacts(by string, effects ...protocol.Effect) (impacts []ledger.Impact) {
 func listRecipients(e protocol.Effect, isGift bool) []string {
 	// A host can report these as gone without any command, so the ledger records their deletions, with the way back.
 	isRecorded := e.Kind == protocol.ItemContainer || e.Kind == protocol.ItemVolume || e.Kind == protocol.ItemDataset
-	// A new owner reads the files, of course, but secrets are easily forgotten.
-	isImplied := isGift && e.Kind != protocol.ItemSecret
 
 	switch {
 	case e.Change == protocol.ChangeKept, e.Change == protocol.ChangeUnreadable:
 		return nil
-	case e.Change == protocol.ChangeRemoved && isRecorded, e.Change == protocol.ChangeReadable && isImplied:
+	case e.Change == protocol.ChangeRemoved && isRecorded, e.Change == protocol.ChangeReadable && isGift:
 		return nil
 	case e.Change == protocol.ChangeGiven:
 		return []string{e.Owner, e.User}

@@ -195,6 +195,15 @@ func (s *Status) Text(codes ...protocol.ConditionCode) string {
 	return ""
 }
 
+// HideReason returns what stands for an engine's words about a container, which may quote its paths and options, for those who
+// may not read the container.
+func HideReason(reason string) string {
+	if reason == "" {
+		return ""
+	}
+	return "the reason is private"
+}
+
 // StartFailure says why the container could not start when it left the queue, or returns "". It may name other users' things.
 func (s *Status) StartFailure() string {
 	if !s.Placement.Rests() {

@@ -106,6 +106,14 @@ type Event struct {
 	}
 }
 
+// container returns the ID of the container that the event is about, or "", and its owner as far as a label tells.
+func (e *Event) container() (id, label string) {
+	if e.Type == "container" {
+		return e.Actor.ID, e.Actor.Attributes[protocol.LabelOwner]
+	}
+	return e.Actor.Attributes["container"], "" // connected to a network, or mounted a volume
+}
+
 // NewAudience returns the audience for a call. It starts with the networks and volumes that the
 // user owns now, so that their removal is reported.
 func NewAudience(a *Streams, c *fleet.Call) *audience {
@@ -130,12 +138,10 @@ func (o *audience) MaySee(ctx context.Context, event []byte) bool {
 	if json.Unmarshal(event, &e) != nil {
 		return false
 	}
-	if box := e.Actor.Attributes["container"]; box != "" && e.Type != "container" {
-		return o.ofContainer(box, "") // connected to a network, or mounted a volume
+	if box, label := e.container(); box != "" {
+		return o.ofContainer(box, label) || ledger.See(o.api.Cfg.Log, func(l *ledger.Ledger) bool { return l.PlacementOf(box).IsShared() })
 	}
 	switch e.Type {
-	case "container":
-		return o.ofContainer(e.Actor.ID, e.Actor.Attributes[protocol.LabelOwner])
 	case "network":
 		return o.ofObject(ctx, ledger.Network, e.Actor.Attributes["name"], e.Action)
 	case "volume":

@@ -271,6 +271,9 @@ func (s *eventStream) present(ctx context.Context, event []byte, on string) (one
 	if event = s.hideFromCompose(event); event == nil || !s.owners.Matches(owner) || !s.accounts.Matches(account) || !s.jobs.Matches(job) {
 		return one, ""
 	}
+	if event = s.withoutContents(event); event == nil {
+		return one, ""
+	}
 	one, key, err := decorate(s.to.WithUserNames(s.to.withoutImageLabels(event)), on)
 	if err != nil {
 		s.api.Log.Debug("event skipped", "host", on, "err", err)

@@ -72,6 +72,9 @@ func (e *Execs) takeFailure(id string) string {
 // createExec creates an exec session on the container's node and remembers where it is.
 func (a *Streams) createExec(w http.ResponseWriter, c *fleet.Call) error {
 	t, err := a.Reach(w, c, c.Container.Target)
+	if err == nil {
+		err = a.CheckEntry(c, t)
+	}
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/local"
+	"ddocker/api/wire"
 )
 
 // sendFiles passes on a container's files, or their changes. The stream gets no explanation when it breaks off, which would end up in a file.
@@ -17,6 +18,10 @@ func (a *Streams) sendFiles(w http.ResponseWriter, c *fleet.Call) error {
 	}
 
 	t, err := a.Reach(w, c, c.Container.Target)
+	looksFromInside := wire.ParseBool(c.URL.Query().Get("follow")) && c.Caller.Manages(t.Owner())
+	if err == nil && looksFromInside {
+		err = a.CheckEntry(c, t)
+	}
 	if err != nil {
 		return err
 	}

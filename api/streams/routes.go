@@ -22,14 +22,14 @@ type Streams struct {
 func (a *Streams) Routes() []fleet.Route {
 	return []fleet.Route{
 		{Method: wire.Get, Path: "/events", May: fleet.Lists, Verb: a.events},
-		{Method: wire.Get, Path: fleet.PathLogs, May: fleet.SeeContainer, Find: a.FindListed, Verb: a.stream},
+		{Method: wire.Get, Path: fleet.PathLogs, May: fleet.ReadContainer, Find: a.FindListed, Verb: a.stream},
 		{Method: wire.Get, Path: "/containers/{}/attach/ws", May: fleet.OwnContainer, Verb: a.stream},
 		{Method: wire.Post, Path: fleet.PathAttach, May: fleet.OwnContainer, Verb: a.stream},
-		{Method: wire.Post, Path: fleet.PathWait, May: fleet.SeeContainer, Verb: a.stream},
+		{Method: wire.Post, Path: fleet.PathWait, May: fleet.SeeContainer, Verb: a.wait},
 		{Method: wire.Post, Path: "/containers/{}/exec", May: fleet.OwnContainer, Verb: a.createExec},
 		{Method: wire.Post, Path: fleet.PathExecStart, May: fleet.OwnSession, Verb: a.startExec},
 		{Method: wire.Post, Path: "/exec/{}/resize", May: fleet.OwnSession, Verb: a.exec},
-		{Method: wire.Get, Path: fleet.PathExec, May: fleet.SeeSession, Verb: a.exec},
+		{Method: wire.Get, Path: fleet.PathExec, May: fleet.OwnSession, Verb: a.exec},
 		{Method: wire.Head, Path: "/containers/{}/archive", May: fleet.ReadContainer, Verb: a.sendFiles},
 		{Method: wire.Get, Path: "/containers/{}/archive", May: fleet.ReadContainer, Verb: a.sendFiles},
 		{Method: wire.Post, Path: protocol.PathFileChanges, May: fleet.ReadContainer, Verb: a.sendFiles},

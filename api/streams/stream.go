@@ -45,10 +45,6 @@ func (a *Streams) stream(w http.ResponseWriter, c *fleet.Call) error {
 			return err
 		}
 	}
-	if query := c.URL.Query(); c.Row.Path == fleet.PathLogs && query.Has("details") && !a.ReadsEnv(c, t) {
-		query.Del("details") // the log's options may put variables there
-		c = c.WithQuery(query)
-	}
 	reached := !t.Placement.HasQueueEntry()
 	c, t, err := a.followQueued(c, t)
 	if err != nil {
@@ -58,6 +54,12 @@ func (a *Streams) stream(w http.ResponseWriter, c *fleet.Call) error {
 		if t, err = reach(w, c, t); err != nil {
 			return err
 		}
+	}
+	if c, err = a.limitOutput(c, t); err != nil {
+		return err
+	}
+	if a.GivenAway(c) { // it may have waited in the queue for days
+		return wire.Forbidden("container %s belongs to another user now, or is no longer shared", t.Name)
 	}
 	if t.Placement != nil && outlastsMoves(c) {
 		a.followMoves(w, c, t)

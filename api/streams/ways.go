@@ -24,6 +24,9 @@ func (a *Streams) containerWay(w http.ResponseWriter, c *fleet.Call) error {
 	ctx, cancel := context.WithTimeout(c.Context(), openTimeout)
 	defer cancel()
 	t, err := a.Reach(w, c, a.AwaitResumed(ctx, c.Container.Target))
+	if err == nil {
+		err = a.CheckEntry(c, t)
+	}
 	if err != nil {
 		return err
 	}

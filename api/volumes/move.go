@@ -12,6 +12,7 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/objects"
+	"ddocker/api/status"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
@@ -119,6 +120,9 @@ func (a *Volumes) showMove(w http.ResponseWriter, c *fleet.Call) error {
 		m.ID, m.Stage, m.From, m.To, m.Ended = was.ID, protocol.MoveDone, was.From, was.To, was.At
 		if was.Why != "" {
 			m.Stage, m.Why = protocol.MoveFailed, names.InText(a.Tell(c, ledger.Sentence{{Words: was.Why}}))
+		}
+		if !c.Caller.Manages(o.Owner) { // it may name a file
+			m.Why = status.HideReason(m.Why)
 		}
 	}
 	for _, p := range ledger.See(a.Cfg.Log, (*ledger.Ledger).Migrating) {

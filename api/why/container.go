@@ -105,7 +105,7 @@ func (a *Explainer) askDetails(c *fleet.Call, f *status.Facts) status.Details {
 	if f.Reach != status.Up || f.Container == "" || !a.Hosts.Answers(f.Node) {
 		return d
 	}
-	f.IsStartRefused = a.ReadsEnv(c, f.Target) && a.FindRefusal(ctx, f.Target, ledger.OnStart) != nil
+	f.IsStartRefused = c.Caller.Manages(f.Owner()) && a.FindRefusal(ctx, f.Target, ledger.OnStart) != nil
 	var in struct {
 		State  container.State
 		Config request.Spec

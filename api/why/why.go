@@ -88,7 +88,7 @@ func (a *Explainer) explainResting(c *fleet.Call, x *protocol.Explanation, s *st
 	})
 	if i := a.FindImpasses(c.Context(), isAsked)[p.ID]; i != nil && x.Blocked == nil {
 		x.Says = "It is " + i.For(sees).String() + ". " + x.Says
-	} else if x.Verdict != protocol.VerdictNow && len(x.Hosts) > 0 && a.ReadsEnv(c, s.Target) {
+	} else if x.Verdict != protocol.VerdictNow && len(x.Hosts) > 0 && c.Caller.Manages(s.Owner()) {
 		x.Says += a.CallVolumes(c).InText(way.says)
 	}
 	explainUnsuited(x, &r.Request)

@@ -296,6 +296,9 @@ func (l *Ledger) presentGiven() map[string]string {
 	return present
 }
 
+// WasGiven reports whether a placement, which may be nil, has changed its owner.
+func (p *Placement) WasGiven() bool { return p != nil && !p.Given.IsZero() }
+
 // removedGift is a container that had been given to its owner, and is removed.
 type removedGift struct{ container, owner string }
 

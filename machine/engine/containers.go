@@ -162,6 +162,7 @@ type Details struct {
 	Resized  string            // label LabelResized
 	ForShare []string          // label LabelShareVariables
 	Data     map[string]string // see FindDataBinds
+	Secrets  Secrets
 	// MountLabel is the SELinux label of its files, or "" if the engine does not use SELinux.
 	MountLabel string
 	// Setup is a hash of its ID and of what a user can change: limits, restart policy and networks.
@@ -230,6 +231,7 @@ func (e *Engine) Details(ctx context.Context, id string) (f Details, err error) 
 	if in.Config != nil {
 		f.Layout, f.Code, f.Resized = in.Config.Labels[LabelLayout], in.Config.Labels[LabelCode], in.Config.Labels[LabelResized]
 		f.ForShare = strings.Fields(in.Config.Labels[LabelShareVariables])
+		f.Secrets = Secrets{in.Config.Env, in.Config.Labels}
 		if in.Config.StopTimeout != nil {
 			f.StopTimeout, f.HasStopTimeout = *in.Config.StopTimeout, true
 		}

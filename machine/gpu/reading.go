@@ -83,6 +83,30 @@ func checkReadOnly(args []string) error {
 	return nil
 }
 
+// NamesProcesses reports whether nvidia-smi may print the names of processes with these arguments.
+func NamesProcesses(args []string) bool {
+	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
+		return args[0] == "pmon"
+	}
+
+	isNarrowed := false
+	for _, arg := range args {
+		lower := strings.ToLower(arg)
+		if strings.Contains(lower, "pids") || strings.Contains(lower, "account") || strings.Contains(lower, "-apps") {
+			return true
+		}
+		// The report in XML ignores a selection.
+		if arg == "-x" || arg == "--xml-format" {
+			return true
+		}
+
+		flag, _, _ := strings.Cut(arg, "=")
+		isNarrowed = isNarrowed || strings.HasPrefix(flag, "--query-") || strings.HasPrefix(flag, "--help") || strings.HasPrefix(flag, "--list-") ||
+			slices.Contains([]string{"-d", "--display", "-h", "--version", "-L", "-B"}, flag)
+	}
+	return !isNarrowed
+}
+
 // take returns the number of arguments that the first flag takes, including itself, and its value.
 // It returns 0 if the flag is not allowed.
 func (g grammar) take(args []string) (n int, value string) {

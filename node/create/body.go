@@ -1,12 +1,14 @@
 package create
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
@@ -19,8 +21,9 @@ import (
 
 // CompleteBody returns the body of a create with the grant, and with the image unless that is empty.
 func (n *Creator) CompleteBody(body []byte, p *ledger.Placement, shared sched.CPUSet, gpus GPUAccess, image string) ([]byte, error) {
-	var err error
-	if p.Job != nil { // first, because only the body of a recreation has the placement's label yet
+	// These two come first, because only the body of a recreation has the placement's label yet.
+	body, err := emptyForeignSecrets(body, p)
+	if err == nil && p.Job != nil {
 		body, err = n.writeMember(body, p, cmp.Or(image, p.Image))
 	}
 	if err == nil && p.WasResized() {
@@ -49,6 +52,25 @@ func (n *Creator) CompleteBody(body []byte, p *ledger.Placement, shared sched.CP
 		return nil, err
 	}
 	return n.writeShare(body, p, gpus.Enforced)
+}
+
+// emptyForeignSecrets takes the secrets of a former owner out of the body that recreates a container. Every new container of a
+// placement passes here, before its label names the present owner.
+func emptyForeignSecrets(body []byte, p *ledger.Placement) ([]byte, error) {
+	if !bytes.Contains(body, []byte(protocol.LabelSecrets)) {
+		return body, nil
+	}
+
+	return editBody(body, func(env []string, labels map[string]string) []string {
+		secrets := engine.Secrets{Env: env, Labels: labels}
+		isRecreation := p.WasGiven() || labels[engine.LabelPlacement] == p.ID
+		if !isRecreation || !secrets.AreForeignTo(p.Owner) {
+			return env
+		}
+
+		labels[engine.LabelEmptied] = time.Now().UTC().Format(time.RFC3339Nano)
+		return secrets.Replace("")
+	})
 }
 
 // WriteGrant writes what the ledger granted into the body of a create. Shared are the cores for a

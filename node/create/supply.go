@@ -71,12 +71,12 @@ func (n *Creator) LacksSupply(p *ledger.Placement) bool {
 	return again || err != nil
 }
 
-// MustStopFirst reports whether a running container is recreated at a restart, for its GPUs or for a member's next
-// attempt, or gets fresh scratch layers. It must have stopped for that. After an error it would not get its GPUs at all, and should be
-// left running.
+// MustStopFirst reports whether a running container is recreated at a restart, for its GPUs, for a member's next attempt
+// or without a former owner's secrets, or gets fresh scratch layers. It must have stopped for that. After an error it would not get
+// its GPUs at all, and should be left running.
 func (n *Creator) MustStopFirst(ctx context.Context, container string) (bool, error) {
 	p := n.PlacementOf(container)
-	if p == nil || len(p.Grant.GPUs) == 0 && p.Job == nil && !p.HasScratch() {
+	if p == nil || len(p.Grant.GPUs) == 0 && p.Job == nil && !p.HasScratch() && !p.WasGiven() {
 		return false, nil
 	}
 	has, err := n.Cfg.Engine.Details(ctx, container)
@@ -91,5 +91,6 @@ func (n *Creator) MustStopFirst(ctx context.Context, container string) (bool, er
 		return false, host.Busy("container %s cannot get its GPUs on host %s: %s", p.Name, n.Cfg.Name, cmp.Or(s.Untrusted, s.AliasFault, "NVIDIA's CDI specification is gone"))
 	}
 	getsLayers := p.HasScratch() && !has.AutoRemove
-	return again || err == nil && (p.Job != nil || getsLayers), err
+	losesSecrets := has.Secrets.AreForeignTo(p.Owner) && !has.AutoRemove
+	return again || err == nil && (p.Job != nil || getsLayers || losesSecrets), err
 }

@@ -35,10 +35,6 @@ func namesGrant(variable string) bool {
 	return ok && (value == NoGPUs || strings.HasPrefix(value, "GPU-") || strings.HasPrefix(value, "MIG-"))
 }
 
-// shortestSecret is the length from which a secret's value is also looked for in other places. Shorter
-// ones occur there by chance.
-const shortestSecret = 8
-
 // secrets are the variables of a container that its owner has marked.
 type secrets struct {
 	names  map[string]bool
@@ -95,7 +91,7 @@ func (s secrets) completeLabel() string {
 
 // occurIn reports whether a text contains the value of a secret.
 func (s secrets) occurIn(text string) bool {
-	return slices.ContainsFunc(s.values, func(value string) bool { return len(value) >= shortestSecret && strings.Contains(text, value) })
+	return slices.ContainsFunc(s.values, func(value string) bool { return len(value) >= engine.ShortestSecret && strings.Contains(text, value) })
 }
 
 // cover reports whether a variable is a secret, or has the value of one in it.

@@ -207,7 +207,7 @@ func (n *Runners) wakeAndEquip(r *runner, p *ledger.Placement) (id string, err e
 // They may differ if it rested, also when the agent died in between.
 func (n *Runners) equip(r *runner, p *ledger.Placement) (id string, err error) {
 	isArchived := n.Cfg.Archive.Has(p.Container)
-	if p.Grant.IsUnpinned() && len(p.Grant.GPUs) == 0 && len(p.Data) == 0 && !p.HasQueueEntry() && p.Job == nil && !isArchived {
+	if p.Grant.IsUnpinned() && len(p.Grant.GPUs) == 0 && len(p.Data) == 0 && !p.HasQueueEntry() && p.Job == nil && !isArchived && !p.WasGiven() {
 		return p.Container, nil
 	}
 	has, err := n.Cfg.Engine.Details(n.Life, p.Container)
@@ -243,7 +243,7 @@ func (n *Runners) equip(r *runner, p *ledger.Placement) (id string, err error) {
 		if err != nil {
 			return "", err
 		}
-		again = again || isArchived || hasOtherData || create.HasOthersAlias(has, p) || create.HasOldSize(p, has.Resized)
+		again = again || isArchived || hasOtherData || create.HasOthersAlias(has, p) || create.HasOldSize(p, has.Resized) || has.Secrets.AreForeignTo(p.Owner)
 	}
 	fits := !again && hasGPUs(has, &p.Grant) && !engine.RulesOutdated(has.Rules, n.Creator.NumbersOf(p.Grant.GPUs))
 	if has.Alias != "" && !again && (fits || !has.Running) {
@@ -363,6 +363,9 @@ func (n *Runners) launch(container string, cause ledger.Occasion, send func(id s
 	if err := n.Cfg.CheckStart(n.Life, container, cause); err != nil {
 		return err
 	}
+	if err := n.checkSecrets(container, cause); err != nil {
+		return err
+	}
 	if err := n.Creator.MoveBeforeStart(n.Life, container); err != nil {
 		return err
 	}
@@ -375,6 +378,26 @@ func (n *Runners) launch(container string, cause ledger.Occasion, send func(id s
 
 	send(container)
 	return nil
+}
+
+// checkSecrets refuses to start a container that equip could not rid of a former owner's secrets. The new owner may have changed
+// its programs.
+func (n *Runners) checkSecrets(container string, cause ledger.Occasion) error {
+	p := n.PlacementOf(container)
+	if !p.WasGiven() {
+		return nil
+	}
+	has, err := n.Cfg.Engine.Details(n.Life, container)
+	if engine.IsNotFound(err) {
+		return nil // the engine says so
+	}
+
+	startsNothing := has.Running && cause != ledger.OnRestart
+	if err != nil || startsNothing || !has.Secrets.AreForeignTo(p.Owner) {
+		return err
+	}
+	return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(`container %s has the secrets of its former owner, and host %s cannot `+
+		`recreate it without them, because it has --rm or the host reaches no leader: "ddocker commit" saves its files`, p.Name, n.Cfg.Name)}
 }
 
 // startEngine is what launch sends for a start without a client.

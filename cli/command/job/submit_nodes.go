@@ -118,7 +118,7 @@ func prepareMPI(ctx context.Context, a *command.App, cluster *apiclient.Connecti
 		return err
 	})
 	config.Entrypoint = batch.WrapForMPI(slices.DeleteFunc(config.Entrypoint, func(word string) bool { return word == "" }))
-	config.Labels[protocol.LabelSecrets] = strings.TrimPrefix(config.Labels[protocol.LabelSecrets]+","+batch.VariableKey, ",")
+	config.Labels[protocol.LabelSecrets] = strings.TrimPrefix(config.Labels[protocol.LabelSecrets]+","+protocol.VariableKey, ",")
 	mounts := batch.MPIMounts()
 	maps.Copy(mounts, h.Tmpfs)
 	h.Tmpfs = mounts
@@ -130,16 +130,16 @@ func (o *submitOptions) setKey() (err error) {
 	if o.key == "" {
 		o.key, err = batch.NewKey()
 	}
-	config, prefix := o.Request.Config, batch.VariableKey+"="
+	config, prefix := o.Request.Config, protocol.VariableKey+"="
 	config.Env = slices.DeleteFunc(config.Env, func(variable string) bool { return strings.HasPrefix(variable, prefix) })
 	config.Env = append(config.Env, prefix+o.key)
 	return err
 }
 
-// findKey returns the value of jobs.VariableKey among variables, or "".
+// findKey returns the value of protocol.VariableKey among variables, or "".
 func findKey(env []string) string {
 	for _, variable := range env {
-		if key, ok := strings.CutPrefix(variable, batch.VariableKey+"="); ok {
+		if key, ok := strings.CutPrefix(variable, protocol.VariableKey+"="); ok {
 			return key
 		}
 	}

@@ -11,7 +11,6 @@ import (
 
 	"ddocker/cli/clitest"
 	"ddocker/cli/command/job"
-	"ddocker/cli/command/job/batch"
 	"ddocker/protocol"
 )
 
@@ -74,7 +73,7 @@ func TestAnInterruptedSubmitWithMPIIsCompletedWithTheSameKey(t *testing.T) {
 	g.Members("")
 	g.Submits(t, line).Wants(t, 0, "g\n", "Job g was submitted with 2 members")
 	first, second := g.Members("")["g-0"], g.Members("")["g-1"]
-	if job.FindKey(first.Env) == "" || job.FindKey(first.Env) != job.FindKey(second.Env) || second.Labels[protocol.LabelSecrets] != batch.VariableKey {
+	if job.FindKey(first.Env) == "" || job.FindKey(first.Env) != job.FindKey(second.Env) || second.Labels[protocol.LabelSecrets] != protocol.VariableKey {
 		t.Errorf("the members have not the same secret key: %q", second.Labels)
 	}
 	if got := slices.Concat(second.Entrypoint[3:], second.Cmd); fmt.Sprint(got) != "[ddocker-mpi enter train]" || second.Labels[protocol.LabelJobIndex] != "2" {

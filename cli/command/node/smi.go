@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -109,6 +110,10 @@ func writeSMI(ctx context.Context, a *command.App, cluster *apiclient.Connection
 	}
 	return a.Each(ctx, hosts, func(host string) error {
 		text, err := cluster.Read(ctx, http.MethodGet, protocol.PathSMI, url.Values{"host": {host}, "arg": args}, nil)
+		// Its output would name other users' programs, which the cluster's table leaves out.
+		if refusal, is := errors.AsType[*apiclient.APIError](err); is && refusal.Status == http.StatusForbidden && len(args) == 0 {
+			return writeGPUs(ctx, a, cluster, w, table.Listing{}, []string{host})
+		}
 		if err != nil {
 			return err
 		}

@@ -11,9 +11,6 @@ import (
 	"ddocker/protocol"
 )
 
-// VariableKey is the secret variable in which the members of a job with --mpi have the job's key.
-const VariableKey = "DDOCKER_JOB_KEY"
-
 //go:embed mpi.sh
 var mpiScript string
 
