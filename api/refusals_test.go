@@ -158,6 +158,11 @@ var plays = map[string]func(s *stage) refusal{
 		s.n1.Create("web", apitest.Busybox)
 		return s.asks(wire.Get, "/containers/web/logs?stdout=1", "")
 	},
+	"logs of another user's job": func(s *stage) refusal {
+		s.as("carol")
+		s.n1.Create("fit", `{"Image":"busybox","Labels":{"ddocker.job":"fit"}}`)
+		return s.asks(wire.Get, "/containers/fit/logs?stdout=1", "")
+	},
 	"remove a dataset that is in use": func(s *stage) refusal {
 		s.n1.AddDataset("images", "bob", map[string]string{"a": "text"})
 		s.as("alice")
