@@ -40,10 +40,10 @@ type listPart[Row any] struct {
 
 // look is what a client asks of the painter.
 type look struct {
-	viewer  string
-	watch   string // a host to ask for the next picture
-	jobs    bool   // it shows jobs in place of their members
-	recent  bool   // it shows no older jobs
+	viewer  fleet.Caller // only its name and role
+	watch   string       // a host to ask for the next picture
+	jobs    bool         // it shows jobs in place of their members
+	recent  bool         // it shows no older jobs
 	onlyOwn bool
 }
 
@@ -59,7 +59,7 @@ type hostPart struct {
 func (a *Cluster) showNow(w http.ResponseWriter, c *fleet.Call) error {
 	query := c.URL.Query()
 	who, onlyOwn, recent := a.Who(c), a.OnlyOwn(c), wire.ParseBool(query.Get("recent"))
-	p, jobs, err := a.painter.current(c.Context(), look{who.Name, query.Get("watch"), wire.ParseBool(query.Get("jobs")), recent, onlyOwn})
+	p, jobs, err := a.painter.current(c.Context(), look{fleet.Caller{Name: who.Name, Role: who.Role}, query.Get("watch"), wire.ParseBool(query.Get("jobs")), recent, onlyOwn})
 	if err != nil {
 		return err
 	}

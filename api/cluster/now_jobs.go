@@ -22,14 +22,14 @@ type jobList struct {
 	index uint64 // of the ledger
 }
 
-// audience is those who see the same jobs.
+// audience is those who see and read the same jobs.
 type audience struct {
 	onlyOwn bool
-	last    int    // see protocol.JobQuery
-	user    string // with onlyOwn or last
+	last    int // see protocol.JobQuery
+	user    fleet.Caller
 }
 
-func (a audience) sees(owner string) bool { return !a.onlyOwn || owner == a.user && owner != "" }
+func (a audience) sees(owner string) bool { return !a.onlyOwn || owner == a.user.Name && owner != "" }
 
 // watchedJobs is what the painter keeps for an audience.
 type watchedJobs struct {
@@ -42,7 +42,7 @@ func (p *painter) listJobs(a audience) *jobList {
 	maps.DeleteFunc(p.jobs, func(_ audience, w watchedJobs) bool { return time.Since(w.asked) >= longPause })
 	list := p.jobs[a].list
 	if list == nil || list.index != p.index {
-		jobs, older := p.why.Jobs(protocol.JobQuery{Last: a.last}, why.JobReader{Caller: fleet.Caller{Name: a.user}, Sees: a.sees})
+		jobs, older := p.why.Jobs(protocol.JobQuery{Last: a.last}, why.JobReader{Caller: a.user, Sees: a.sees})
 		list = list.compare(jobs, p.last.number)
 		list.index, list.older = p.index, older
 	}

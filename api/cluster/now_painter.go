@@ -77,7 +77,7 @@ func (p *painter) current(ctx context.Context, l look) (*picture, *jobList, erro
 	case <-ctx.Done():
 		return nil, nil, ctx.Err()
 	}
-	p.viewers[l.viewer] = time.Now()
+	p.viewers[l.viewer.Name] = time.Now()
 	for _, h := range p.hosts {
 		if h.row.Name == l.watch {
 			h.urgent = max(h.urgent, 1)
@@ -91,10 +91,8 @@ func (p *painter) current(ctx context.Context, l look) (*picture, *jobList, erro
 		return p.last, nil, nil
 	case l.recent:
 		return p.last, p.listJobs(audience{onlyOwn: l.onlyOwn, last: protocol.RecentJobs, user: l.viewer}), nil
-	case l.onlyOwn:
-		return p.last, p.listJobs(audience{onlyOwn: true, user: l.viewer}), nil
 	}
-	return p.last, p.listJobs(audience{}), nil
+	return p.last, p.listJobs(audience{onlyOwn: l.onlyOwn, user: l.viewer}), nil
 }
 
 func (p *painter) paint(ctx context.Context) *picture {

@@ -154,12 +154,12 @@ func (a *Explainer) explainGang(c *fleet.Call, p *ledger.Placement) (says string
 	if p.Gang() == nil {
 		return ""
 	}
-	sees := a.Visibility(c)
+	reader := a.readerOf(c)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		if p = l.Placement(p.ID); p.Gang() == nil {
 			return
 		}
-		job, _ := a.viewJobs(l, sees).describe(p.Job.Name)
+		job, _ := a.viewJobsAs(l, reader).describe(p.Job.Name)
 		says = fmt.Sprintf(" It is rank %d of job %s", p.Rank(), job.Name)
 		switch {
 		case p.Waits() && l.Gate().Blocker(p) == ledger.QueueBlockerNone:
