@@ -218,3 +218,32 @@ func TestUnsharingEndsAColleaguesStream(t *testing.T) {
 		apitest.WantList(t, "files", listContents(string(archive)), "/workspace/train.py")
 	})
 }
+
+func TestWhyAMemberCouldNotStartIsPrivateUntilItsJobIsShared(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		h := w.Hosts[0]
+		w.Hosts[1].Twin.RefuseIf(func(r *http.Request) string {
+			if path.Base(r.URL.Path) == "start" {
+				return "no such file: marker"
+			}
+			return ""
+		})
+		runMember(w, 1, "n2", "")
+
+		check := func(user string, role ledger.Role, reads bool) {
+			w.Helper()
+			w.As(user, role)
+			for _, route := range []string{protocol.PathJobs, protocol.PathJobs + "/lr", protocol.PathNow + "?jobs=1"} {
+				if answer := h.Want(http.StatusOK, "could not start", wire.Get, route, ""); strings.Contains(answer.Body, "marker") != reads {
+					w.Errorf("%s gives %s: %s", route, user, answer.Body)
+				}
+			}
+		}
+		check("bob", ledger.Member, false)
+		check("alice", ledger.Admin, true)
+
+		h.Want(http.StatusOK, "", wire.Post, sharePath, "")
+		time.Sleep(time.Minute)
+		check("bob", ledger.Member, true)
+	})
+}

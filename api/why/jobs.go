@@ -287,6 +287,9 @@ func (v *jobsView) explainFailure(s *status.Status) string {
 		return lost
 	}
 	if why := s.StartFailure(); why != "" {
+		if !v.reads(p) {
+			why = status.HideReason(why)
+		}
 		return "could not start: " + fleet.ParseSentence(v.ledger, why).For(v.sees)
 	}
 	return cmp.Or(s.Failure(), s.Text(protocol.ConditionPreempted, protocol.ConditionDiskFull, protocol.ConditionExitCode))
