@@ -10,6 +10,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	dockercommand "github.com/docker/cli/cli/command"
@@ -25,35 +26,44 @@ import (
 // maxDockerfile is how many bytes of a Dockerfile are read.
 const maxDockerfile = 16 << 20
 
-// ExtendBuild makes docker's build, which has only the classic builder, leave to BuildKit what that builder would skip or refuse.
+// ExtendBuild makes docker's build, which has only the classic builder, choose its builder as the command docker does.
 func ExtendBuild(a *command.App, docker *dockercommand.DockerCli, c *cobra.Command) {
-	flags := c.Flags()
 	if c.Name() != "build" {
 		return
 	}
 
 	c.Long = "Build an image from a Dockerfile, on the host that you ask.\n\n" +
-		"A Dockerfile with here-documents, RUN --mount or other newer syntax is built with BuildKit, which needs docker's plug-in buildx on this machine."
-	flags.StringArray("secret", nil, "With BuildKit: give RUN --mount=type=secret a file or variable, as `id=NAME,src=FILE`")
-	flags.StringArray("ssh", nil, "With BuildKit: give RUN --mount=type=ssh your agent, as `default`")
-	flags.StringArray("build-context", nil, "With BuildKit: add a context, as `NAME=PATH`")
-	flags.String("progress", "", "With BuildKit: show the progress as `plain` or tty")
+		"It is built with BuildKit, which needs docker's plug-in buildx on this machine. Without that, only what Docker's classic builder makes alike is built."
+	addBuildxFlags(c.Flags())
 
 	classic := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
+		isChosen, wantsBuildKit := a.Getenv("DOCKER_BUILDKIT") != "", true
+		if isChosen {
+			var err error
+			if wantsBuildKit, err = strconv.ParseBool(a.Getenv("DOCKER_BUILDKIT")); err != nil {
+				return fmt.Errorf("DOCKER_BUILDKIT environment variable expects boolean value: %w", err)
+			}
+		}
+
+		buildx, instead := findBuildx(docker, c.Flags(), wantsBuildKit)
+		if buildx != "" {
+			return runBuildKit(a, docker, c, buildx, args[0])
+		}
+
 		in := &buildInput{context: args[0]}
 		defer in.close()
-		if err := in.read(a, c); err != nil {
-			return err
+		need := findBuildxFlag(c.Flags())
+		if need == "" && wantsBuildKit {
+			var err error
+			if need, err = findDifference(a, c, in, isChosen); err != nil {
+				return err
+			}
+		}
+		if need != "" {
+			return fmt.Errorf("%s needs BuildKit, so nothing was built: %s", need, instead)
 		}
 
-		if need := cmp.Or(findBuildKitSyntax(in.dockerfile, flags.Lookup("target").Value.String()), findBuildKitFlag(flags)); need != "" {
-			return runBuildKit(a, docker, c, in, need)
-		}
-
-		if name := findUnsetPlatform(in.dockerfile, flags.Lookup("build-arg").Value.String()); name != "" {
-			a.Warn(fmt.Sprintf("only BuildKit sets %s, so it is empty: add --build-arg %[1]s=VALUE, or --progress plain to build with BuildKit", name))
-		}
 		if in.stdin != nil {
 			docker.SetIn(streams.NewIn(io.NopCloser(in.stdin)))
 		}
@@ -61,14 +71,52 @@ func ExtendBuild(a *command.App, docker *dockercommand.DockerCli, c *cobra.Comma
 	}
 }
 
+// findDifference reads the build's input, and names what the classic builder may make differently, or returns "".
+func findDifference(a *command.App, c *cobra.Command, in *buildInput, isChosen bool) (string, error) {
+	if isChosen {
+		return "DOCKER_BUILDKIT=1", nil
+	}
+	if err := in.read(a, c, console.Raw(a.Stdout)); err != nil {
+		return "", err
+	}
+	if need := in.findDifference(); need != "" {
+		return need, nil
+	}
+
+	cluster, err := a.Connect()
+	if err != nil {
+		return "", err
+	}
+	return findNewSyntax(in.dockerfile, listArguments(a, c.Flags()), c.Flags().Lookup("target").Value.String(), func(ref string) (stage, error) {
+		return readBase(a, c, cluster, ref)
+	})
+}
+
 // buildInput is what a build is made from. What can be read only once is kept for the builder.
 type buildInput struct {
+	isForBuildKit bool
+
 	context    string    // the builder's argument
 	dockerfile []byte    // empty if it is missing, which the builder reports
+	ignoreFile string    // the Dockerfile's own .dockerignore, if it has one
+	isUnread   bool      // it is there, but only the builder may read it
 	stdin      io.Reader // standard input or a download, from its start; nil if the builder needs neither
 	head       *os.File  // the part of it that has been read
 	download   io.Closer
 	clone      string // the directory of a repository
+}
+
+// findDifference names what is not known to be alike, apart from the Dockerfile's text, or returns "".
+func (in *buildInput) findDifference() string {
+	switch {
+	case in.ignoreFile != "":
+		return "the file " + in.ignoreFile
+	case in.isUnread:
+		return "a Dockerfile that is no regular file"
+	case in.clone != "":
+		return "a context from git" // the classic builder would copy .git too
+	}
+	return ""
 }
 
 func (in *buildInput) close() {
@@ -85,7 +133,7 @@ func (in *buildInput) close() {
 }
 
 // read finds the Dockerfile in the way of docker's build. Errors that need no download are left for that to report.
-func (in *buildInput) read(a *command.App, c *cobra.Command) error {
+func (in *buildInput) read(a *command.App, c *cobra.Command, progress io.Writer) error {
 	file := c.Flags().Lookup("file").Value
 	kind, err := build.DetectContextType(in.context)
 
@@ -97,7 +145,6 @@ func (in *buildInput) read(a *command.App, c *cobra.Command) error {
 		return in.keepStream(a.Stdin, file.String())
 
 	case kind == build.ContextTypeRemote:
-		progress := console.Raw(a.Stdout)
 		if isQuiet, _ := c.Flags().GetBool("quiet"); isQuiet {
 			progress = io.Discard
 		}
@@ -113,12 +160,18 @@ func (in *buildInput) read(a *command.App, c *cobra.Command) error {
 		if in.clone, name, err = build.GetContextFromGitURL(in.context, file.String()); err != nil {
 			return fmt.Errorf("unable to prepare context: %w", err)
 		}
-		in.context = in.clone
-		_ = file.Set(filepath.Join(in.clone, name)) // a string flag takes any value
+		in.dockerfile = readRegular(filepath.Join(in.clone, name))
+		return nil
 	}
 
 	if dir, name, err := build.GetContextFromLocalDir(in.context, file.String()); err == nil {
 		in.dockerfile = readRegular(filepath.Join(dir, name))
+		if _, err := os.Stat(filepath.Join(dir, name+".dockerignore")); err == nil {
+			in.ignoreFile = name + ".dockerignore"
+		}
+		if _, err := os.Stat(filepath.Join(dir, name)); err == nil && in.dockerfile == nil {
+			in.isUnread = true
+		}
 	}
 	return nil
 }
@@ -132,7 +185,7 @@ func readRegular(name string) []byte {
 	return text
 }
 
-// keepStream reads a Dockerfile, or an archive up to the Dockerfile of that name. What it has read goes into a temporary file.
+// keepStream reads a Dockerfile, or an archive with the Dockerfile of that name. What it has read goes into a temporary file.
 func (in *buildInput) keepStream(from io.Reader, name string) (err error) {
 	if in.head, err = os.CreateTemp("", "ddocker-build-"); err != nil {
 		return explainTemporary(err)
@@ -141,7 +194,7 @@ func (in *buildInput) keepStream(from io.Reader, name string) (err error) {
 
 	kept := bufio.NewWriter(in.head) // it keeps its first error for Flush
 	rest := io.TeeReader(from, kept)
-	text, isArchive := findDockerfile(rest, name)
+	text, isArchive := in.findDockerfile(rest, name)
 	if !isArchive {
 		_, _ = io.CopyN(io.Discard, rest, maxDockerfile) // the builder meets an error of the stream again
 	}
@@ -160,8 +213,8 @@ func explainTemporary(err error) error {
 	return fmt.Errorf("keep a copy of the build's input: %w: set TMPDIR, or TMP on Windows, to a directory with free space", err)
 }
 
-// findDockerfile returns the file of that name, if the stream is an archive.
-func findDockerfile(stream io.Reader, name string) (text []byte, isArchive bool) {
+// findDockerfile returns the file of that name, if the stream is an archive. For the classic builder it reads all of that.
+func (in *buildInput) findDockerfile(stream io.Reader, name string) (text []byte, isArchive bool) {
 	plain, err := compression.DecompressStream(stream)
 	if err != nil {
 		return nil, true // only a compressed stream can fail
@@ -179,9 +232,15 @@ func findDockerfile(stream io.Reader, name string) (text []byte, isArchive bool)
 		switch path.Clean("/" + h.Name) {
 		case wanted:
 			text, _ = io.ReadAll(io.LimitReader(archive, maxDockerfile))
-			return text, true
+			if in.isUnread = h.Typeflag != tar.TypeReg; in.isForBuildKit {
+				return text, true
+			}
 		case strings.ToLower(wanted): // engines take "dockerfile" if there is no other
-			text, _ = io.ReadAll(io.LimitReader(archive, maxDockerfile))
+			if text == nil {
+				text, _ = io.ReadAll(io.LimitReader(archive, maxDockerfile))
+			}
+		case wanted + ".dockerignore", "/.dockerignore": // the builders treat both differently in an archive
+			in.ignoreFile = h.Name
 		}
 	}
 	return text, true

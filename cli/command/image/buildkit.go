@@ -12,12 +12,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
-	"github.com/containerd/errdefs"
 	"github.com/docker/cli/cli-plugins/manager"
 	dockercommand "github.com/docker/cli/cli/command"
 	"github.com/docker/cli/opts"
+	"github.com/moby/buildkit/frontend/dockerfile/parser"
 	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -31,13 +33,82 @@ import (
 // buildxGrace is how long an interrupted buildx has to cancel its build.
 const buildxGrace = 10 * time.Second
 
-// runBuildKit lets buildx make the build, on the host that this command asks. Need says why.
-func runBuildKit(a *command.App, docker *dockercommand.DockerCli, c *cobra.Command, in *buildInput, need string) error {
-	ctx := c.Context()
+// buildxFlags are the flags of buildx that the classic builder lacks. All may be repeated.
+var buildxFlags = [][2]string{
+	{"allow", "allow a privilege, such as `network.host`"},
+	{"annotation", "add an annotation to the image, as `KEY=VALUE`"},
+	{"attest", "add an attestation, as `type=NAME`"},
+	{"build-context", "add a context, as `NAME=PATH`"},
+	{"cache-to", "export the cache, as `type=NAME`"},
+	{"call", "run another `METHOD` than the build: check, outline or targets"},
+	{"metadata-file", "write facts about the result to `FILE`"},
+	{"no-cache-filter", "use no cache for `STAGE`"},
+	{"output", "send the result elsewhere, as `type=local,dest=PATH`"},
+	{"policy", "apply a policy, as `filename=PATH`"},
+	{"provenance", "add provenance, as `mode=max`, or not with false"},
+	{"sbom", "add a list of the image's software, with `true`"},
+	{"secret", "give RUN --mount=type=secret a file or variable, as `id=NAME,src=FILE`"},
+	{"ssh", "give RUN --mount=type=ssh your agent, as `default`"},
+}
+
+const (
+	// onlyBuildKit begins the help of the flags that the classic builder cannot obey.
+	onlyBuildKit = "With BuildKit: "
+	// installBuildx is the remedy for a machine without buildx.
+	installBuildx = "install docker's plug-in buildx on this machine (Docker's package is docker-buildx-plugin, Debian's and Ubuntu's docker-buildx), " +
+		"or build on a host that has it"
+)
+
+func addBuildxFlags(flags *pflag.FlagSet) {
+	for _, flag := range buildxFlags {
+		flags.StringArrayP(flag[0], map[string]string{"output": "o"}[flag[0]], nil, onlyBuildKit+flag[1])
+	}
+	flags.Bool("check", false, onlyBuildKit+"only check the Dockerfile")
+	flags.Bool("push", false, onlyBuildKit+"push the image to its registry")
+
+	// These change no image, so the classic builder may ignore them.
+	flags.Bool("load", false, "Keep the image in the cluster, as without --output")
+	flags.String("progress", "", "Show BuildKit's progress as `plain` or tty")
+}
+
+// findBuildxFlag returns a flag of the command line that needs BuildKit, or "".
+func findBuildxFlag(flags *pflag.FlagSet) (name string) {
+	flags.Visit(func(flag *pflag.Flag) {
+		if strings.HasPrefix(flag.Usage, onlyBuildKit) {
+			name = "--" + flag.Name
+		}
+	})
+	return name
+}
+
+// findBuildx returns the path of buildx if it shall make the build. Otherwise it returns what the user must do to get BuildKit.
+func findBuildx(docker *dockercommand.DockerCli, flags *pflag.FlagSet, isWanted bool) (path, instead string) {
+	if !isWanted {
+		return "", "unset DOCKER_BUILDKIT"
+	}
+	if network := flags.Lookup("network").Value.String(); !slices.Contains([]string{"", "default", "none", "host"}, network) {
+		return "", "leave out --network " + network + ", which only the classic builder can join, or accept that builder's image with DOCKER_BUILDKIT=0"
+	}
+
 	buildx, err := manager.GetPlugin("buildx", docker, &cobra.Command{})
 	if err != nil || buildx.Err != nil {
-		return fmt.Errorf("%s needs BuildKit, and this machine has no working buildx, so nothing was built: "+
-			"install Docker's package docker-buildx-plugin (Debian's and Ubuntu's is docker-buildx), build on a host that has it, or do without that", need)
+		return "", installBuildx
+	}
+	return buildx.Path, ""
+}
+
+// runBuildKit lets buildx make the build, on the host that this command asks.
+func runBuildKit(a *command.App, docker *dockercommand.DockerCli, c *cobra.Command, buildx, source string) error {
+	ctx := c.Context()
+
+	// BuildKit fetches an address by itself, maybe with a login that this process lacks. Here it is read only for its bases.
+	in := &buildInput{context: source, isForBuildKit: true}
+	defer in.close()
+	err := in.read(a, c, io.Discard)
+	if isPiped := source == "-" || c.Flags().Lookup("file").Value.String() == "-"; !isPiped {
+		in.stdin = nil
+	} else if err != nil {
+		return err
 	}
 
 	if err := bringBases(ctx, docker.Client(), c.Flags(), in.dockerfile); err != nil {
@@ -49,7 +120,7 @@ func runBuildKit(a *command.App, docker *dockercommand.DockerCli, c *cobra.Comma
 	}
 	defer stop()
 
-	run := exec.CommandContext(ctx, buildx.Path, append(repeatFlags(a.Args, c.Flags()), "--", in.context)...)
+	run := exec.CommandContext(ctx, buildx, append(repeatFlags(a.Args, c.Flags()), "--", source)...)
 	run.Stdin, run.Stdout, run.Stderr = in.stdin, console.Raw(a.Stdout), console.Raw(a.Stderr)
 	run.Cancel, run.WaitDelay = func() error { return run.Process.Signal(os.Interrupt) }, buildxGrace
 
@@ -69,22 +140,27 @@ func runBuildKit(a *command.App, docker *dockercommand.DockerCli, c *cobra.Comma
 func repeatFlags(typed []string, flags *pflag.FlagSet) []string {
 	args := []string{"build"}
 	_ = flags.ParseAll(typed, func(flag *pflag.Flag, value string) error { // cannot fail: it has been parsed before
-		if flag.Name != "host" && flag.Name != "file" {
+		if flag.Name != "host" {
 			args = append(args, "--"+flag.Name+"="+value)
 		}
 		return nil
 	})
-
-	if file := flags.Lookup("file").Value.String(); file != "" { // it may lead into a clone by now
-		args = append(args, "--file="+file)
-	}
 	return args
 }
 
-// bringBases makes the building host fetch the Dockerfile's base images from the other hosts. The cluster does that for each classic
-// build, but cannot read what buildx sends. So this is a classic build of a stage that does not exist, which runs no step.
-// It also tells the cluster whose the new names are, and is refused if they are another user's.
+// bringBases makes the building host fetch the Dockerfile's base images from the other hosts. The cluster does that for each request
+// to /build, but buildx gives the Dockerfile to BuildKit alone. So this is a build of a stage that does not exist, which runs no step.
 func bringBases(ctx context.Context, docker client.APIClient, flags *pflag.FlagSet, dockerfile []byte) error {
+	more, _ := flags.GetStringArray("build-context") // cannot fail: the flag has that type
+	if frontend, _, _, isNamed := parser.DetectSyntax(dockerfile); isNamed {
+		more = append(more, "=docker-image://"+frontend)
+	}
+	for _, source := range more {
+		if _, ref, isImage := strings.Cut(source, "=docker-image://"); isImage {
+			dockerfile = fmt.Appendf(dockerfile, "\nFROM %s\n", ref)
+		}
+	}
+
 	var archive bytes.Buffer
 	w := tar.NewWriter(&archive) // writing to a buffer cannot fail
 	_ = w.WriteHeader(&tar.Header{Name: "Dockerfile", Mode: 0o644, Size: int64(len(dockerfile))})
@@ -92,10 +168,9 @@ func bringBases(ctx context.Context, docker client.APIClient, flags *pflag.FlagS
 	_ = w.Close()
 
 	arguments := opts.ConvertKVStringsToMapWithNil(flags.Lookup("build-arg").Value.(*opts.ListOpts).GetSlice())
-	tags := flags.Lookup("tag").Value.(*opts.ListOpts).GetSlice()
-	answer, err := docker.ImageBuild(ctx, &archive, client.ImageBuildOptions{Target: "ddocker-no-stage", BuildArgs: arguments, Tags: tags})
+	answer, err := docker.ImageBuild(ctx, &archive, client.ImageBuildOptions{Target: "ddocker-no-stage", BuildArgs: arguments})
 	switch {
-	case errdefs.IsPermissionDenied(err), errdefs.IsConflict(err), command.IsUnreachable(err), apiclient.RefusalKind(err) == protocol.KindLevel:
+	case command.IsUnreachable(err), apiclient.RefusalKind(err) == protocol.KindLevel:
 		return err
 	case err == nil:
 		_, _ = io.Copy(io.Discard, answer.Body) // the real build reports any fault
