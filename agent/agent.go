@@ -291,6 +291,7 @@ func (a *agent) buildNode() {
 			SMI: smi, GPUs: m.GPUs, Audit: a.audit, Logger: a.Cfg.Logger, Crash: a.Cfg.Crash,
 			AdmittedDir: filepath.Join(a.Cfg.DataDir, dirAdmitted),
 			BuiltFile:   filepath.Join(a.Cfg.DataDir, membership.FileBuilt),
+			BuildKey:    a.members.Secrets.BuildKey(),
 			SSHDir:      "/etc/ssh",
 			Usage:       meter,
 			Disks:       a.disks,

@@ -1,7 +1,6 @@
 package api_test
 
 import (
-	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -9,29 +8,26 @@ import (
 
 	"ddocker/api/apitest"
 	"ddocker/api/fleet"
+	"ddocker/api/images/rpc"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 )
 
-const solve = "/moby.buildkit.v1.Control/Solve"
+const solve = apitest.Solve
 
 func TestBuildKitIsCalledOnTheSocketItself(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		h := w.Hosts[0]
-		h.API.Local.GRPC = wire.Forward(apitest.RoundTripFunc(func(r *http.Request) (*http.Response, error) {
-			asked, err := io.ReadAll(r.Body)
+		h.FakeBuildKit(func(r *http.Request, _ rpc.Message) []rpc.Message {
 			if r.URL.Path == solve {
 				h.Twin.AddLayered("built:1", []byte("a layer"))
 			}
-			return &http.Response{
-				StatusCode: http.StatusOK, Header: http.Header{"Content-Type": {"application/grpc"}}, Request: r,
-				Body: io.NopCloser(strings.NewReader(r.URL.Path + " " + string(asked))), Trailer: http.Header{"Grpc-Status": {"0"}},
-			}, err
-		}), "the Docker Engine", h.API.Log, new(wire.Buffers))
+			return []rpc.Message{rpc.Message{}.WithText(9, r.URL.Path)}
+		})
 		way := h.OverHTTP2()
 		for _, method := range []string{"/moby.buildkit.v1.Control/ListWorkers", solve} {
-			if status, _, body := h.Call(way, method); status != "0" || body != method+" ask" {
-				t.Errorf("%s: %s, %q", method, status, body)
+			if answer, err := h.AskBuildKit(way, method, apitest.SolveRequest("built:1")); err != nil || answer[0].Text(9) != method {
+				t.Errorf("%s: %q, %v", method, answer, err)
 			}
 		}
 		if i := w.ImageNamed("built:1"); i.Owner != "alice" { // before the client gets its answer

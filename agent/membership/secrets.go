@@ -94,6 +94,13 @@ func (s *Secrets) set(change func(*secretState)) error {
 	return durable.Write(s.path, text)
 }
 
+// BuildKey returns a key that is the same on all nodes, and never changes: a new one would empty the build caches.
+func (s *Secrets) BuildKey() []byte {
+	mac := hmac.New(sha256.New, s.root)
+	mac.Write([]byte("ddocker build key"))
+	return mac.Sum(nil)
+}
+
 // Keys returns the gossip keys, the current one first.
 func (s *Secrets) Keys() (list [][]byte) {
 	for _, salt := range s.Get().Salts {

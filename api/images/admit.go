@@ -32,7 +32,7 @@ func buildFree() []string {
 }
 
 // admitBuild refuses a build if users may not build, or if its query asks for something that the
-// caller may not have. What a client tells BuildKit on a connection of its own is not checked here.
+// caller may not have.
 func (a *Images) admitBuild(c *fleet.Call) error {
 	g := a.GateOf(c)
 	if g == nil {

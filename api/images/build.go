@@ -1,6 +1,7 @@
 package images
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,13 +17,8 @@ import (
 	"ddocker/internal/clock"
 )
 
-// longestBuild is how long an announced name is remembered.
-const longestBuild = 24 * time.Hour
-
-// Builds are the builds that may be running on this node's engine. The engine tags the images that
-// it builds, and nobody else can read what a client tells BuildKit on its own connection. So any
-// name that changes on the engine while a build is open counts as the result of a build. The
-// cluster gets these names before the client can ask for them.
+// Builds are the builds that may be running on this node's engine. The engine tags an image before
+// its build ends, and tells nobody of the stages. So its list is compared while a build is open.
 type Builds struct {
 	mu     sync.Mutex          // guards what follows
 	Owners []string            // the users of the open builds
@@ -32,8 +28,8 @@ type Builds struct {
 	// loads counts the open loads and imports, and hasLoaded says that one has ended since that time. Their images look like a build's.
 	loads     int
 	hasLoaded bool
-	// announced has the user who has last asked for a name in a classic build. "ddocker build" makes one before it calls BuildKit.
-	announced PullHints
+	// attachments has the digests in the records that users have listed, with the user as a prefix.
+	attachments PullHints
 	// turn is a lock that can be waited for with a context: its holder compares the engine's names.
 	// The first build creates it.
 	turn chan struct{}
@@ -169,8 +165,12 @@ func (a *Images) publishBuilt(ctx context.Context, most time.Duration) error {
 			now[name] = before[name]
 			continue
 		}
+		owner, isMoved := a.findMover(name, id, owners)
+		if !isMoved {
+			continue
+		}
 		var refused *ledger.Refusal
-		switch err := a.publishName(ctx, name, id, before[name], owners); {
+		switch err := a.publishName(ctx, name, id, owner); {
 		case errors.As(err, &refused):
 			a.Log.Warn("name of a built image is not published", "name", name, "image", ledger.Short(id), "err", err)
 		case err != nil:
@@ -187,39 +187,43 @@ func (a *Images) publishBuilt(ctx context.Context, most time.Duration) error {
 	return errors.Join(failed...)
 }
 
-// publishName gives one name to the cluster. Owners are the users of the open builds, one of whom
-// becomes the name's owner. Was is the image that had the name on this engine before, if any. Only
-// admins may take a name without an owner, unless the name is new on this engine and the cluster has
-// it from this node.
-func (a *Images) publishName(ctx context.Context, name, id, was string, owners []string) error {
+// findMover returns who of the users with open builds has given a name of the cluster to another image. A new name is nobody's
+// here: a build has claimed its own, so this may be a base that it has pulled.
+func (a *Images) findMover(name, id string, owners []string) (owner string, isMoved bool) {
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		switch old := l.Image(name); {
+		case old == nil || old.ID == "" || old.ID == id:
+		case old.Owner != "":
+			owner, isMoved = old.Owner, slices.Contains(owners, old.Owner)
+		case len(owners) == 1:
+			owner, isMoved = owners[0], l.RoleOf(owners[0]) == ledger.Admin
+		}
+	})
+	return owner, isMoved
+}
+
+// publishName gives the cluster a name that the owner's build has given on this engine.
+func (a *Images) publishName(ctx context.Context, name, id, owner string) error {
 	old := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Image { return l.Image(name) })
-	if old != nil && old.ID == id && old.Owner != "" {
-		return nil
-	}
-	owner := ""
-	announcer, _ := a.Builds.announced.Get(name)
+	built := ledger.Image{ID: id, Name: name, Owner: owner}
 	switch {
-	case len(owners) == 1:
-		owner = owners[0]
-	case old != nil && slices.Contains(owners, old.Owner):
-		owner = old.Owner
-	case slices.Contains(owners, announcer):
-		owner = announcer
+	case old != nil && old.Owner == owner && old.ID == id:
+		return nil
+	case old != nil && old.Owner == owner && old.ID == "":
+		return a.Cfg.Images.NameImage(ctx, old.Claim, built)
 	}
-	role := ledger.Member
-	a.Cfg.Log.View(func(l *ledger.Ledger) { role = l.RoleOf(owner) })
-	if old != nil && old.Owner == "" && (was != "" || old.Node != a.Cfg.Self) && role != ledger.Admin {
-		return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("image %s has no owner, so only admins may reuse its name: choose another name", name)}
-	}
-	return a.Cfg.Images.MoveName(ctx, ledger.Image{ID: id, Name: name, Owner: owner})
+	return a.Cfg.Images.MoveName(ctx, built)
 }
 
 // build lets an engine build an image: this node's, unless the build needs a network on another
 // host. Names that belong to others are refused before the build starts. The cluster has the new
 // names before the client learns that the build is done.
 func (a *Images) build(w http.ResponseWriter, c *fleet.Call) error {
-	owner := a.Who(c).Name
-	names, err := a.buildNames(c, owner)
+	c, tags, err := readTags(c)
+	if err != nil {
+		return err
+	}
+	names, err := a.buildNames(c, tags)
 	if err == nil {
 		err = a.admitBuild(c)
 	}
@@ -230,8 +234,8 @@ func (a *Images) build(w http.ResponseWriter, c *fleet.Call) error {
 	if err == nil {
 		err = a.awaitEngine(c.Context(), node)
 	}
-	if err == nil && node == a.Cfg.Self {
-		err = a.openBuild(c.Context(), owner)
+	if err == nil {
+		c, err = a.withOwnCache(c)
 	}
 	if err != nil {
 		return err
@@ -239,93 +243,39 @@ func (a *Images) build(w http.ResponseWriter, c *fleet.Call) error {
 	if node != a.Cfg.Self {
 		return a.buildThere(w, c, node, names)
 	}
-	defer a.closeBuild(c.Context(), owner)
-	for _, name := range names {
-		a.Builds.announced.Put(name, owner, longestBuild)
-	}
-	if usesBuildKit := c.URL.Query().Get("version") == "2"; usesBuildKit {
-		a.noteBuilders()
-	}
 
-	seen := &seenStatus{ResponseWriter: wire.Duplex(w)}
-	out, bases, err := a.withBases(c, node)
+	end, err := a.beginBuild(c, names, usesBuildKit(c))
 	if err != nil {
 		return err
 	}
-	defer a.claimBases(c, node, bases, names)()
-	a.Here(seen, out)
-	if seen.status != http.StatusOK {
-		return nil
+	defer end("") // in case the proxy aborts the handler
+
+	seen := &seenStatus{ResponseWriter: wire.Duplex(w)}
+	built := &BuiltImage{ResponseWriter: seen}
+	err = a.sendBuild(built, c, node, names)
+	if c.Context().Err() != nil {
+		built.ID = "" // only the last message is the engine's own
 	}
-	if err := a.publishTags(c.Context(), names, owner); err != nil {
+	err = cmp.Or(err, end(built.ID))
+	switch {
+	case seen.status == 0:
+		return err
+	case seen.status == http.StatusOK && err != nil:
 		w.Write(wire.ErrorMessage(w, err)) // the answer is already a stream of messages
 	}
 	return nil
 }
 
-// buildNames returns the names that the build should give, in the ledger's form. It refuses names
-// that the caller may not use.
-func (a *Images) buildNames(c *fleet.Call, owner string) (names []string, err error) {
-	_ = a.publishBuilt(c.Context(), fleet.Patience) // the caller's last build may not be closed yet
-	for _, tag := range c.URL.Query()["t"] {
-		if tag == "" {
-			continue
-		}
-		name, err := imageName(tag, "")
-		if err != nil {
-			return nil, wire.Invalid("%s", err)
-		}
-		old := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Image { return l.Image(name) })
-		switch {
-		case old != nil && old.ID == "":
-			return nil, a.explainTaken(c, name, &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf(
-				"image %s is being made on host %s: wait until it is done, or choose another name", name, a.Hosts.Name(old.Node))})
-		case old != nil && old.Owner != "" && old.Owner != owner:
-			return nil, ledger.Refuse(ledger.Conflict, ledger.Sentencef(
-				"image %s belongs to %s: choose another name, or ask %s to run \"docker rmi %s\"", name, ledger.NameUser(old.Owner), ledger.NameUser(old.Owner), name))
-		}
-		if err := a.nameFree(c, name); err != nil {
-			return nil, err
-		}
-		names = append(names, name)
-	}
-	return names, nil
-}
+// usesBuildKit reports whether a request to /build is for BuildKit.
+func usesBuildKit(c *fleet.Call) bool { return c.URL.Query().Get("version") == "2" }
 
-// publishTags gives the cluster the names that a build was asked to give. publishBuilt misses a
-// name if this engine already had it for the same image, while the cluster has it for another.
-func (a *Images) publishTags(ctx context.Context, names []string, owner string) error {
-	ctx, cancel := publishing(ctx)
-	defer cancel()
-	var failed []error
-	for _, name := range names {
-		id, err := a.imageOn(ctx, a.Cfg.Self, name)
-		if refused, ok := errors.AsType[*wire.StatusError](err); ok && refused.Status == http.StatusNotFound {
-			continue // the build has failed
-		}
-		if err == nil {
-			err = a.publishName(ctx, name, id, "", []string{owner})
-		}
-		if ledger.ExceptRefusal(err) != nil {
-			return fmt.Errorf(`the build on host %s has ended, but the cluster could not record the name %s: see "ddocker nodes", and build again: %w`, a.Cfg.Name, name, err)
-		}
-		failed = append(failed, err)
-	}
-	return errors.Join(failed...)
-}
-
-// session connects a client to this node's BuildKit.
+// session connects a client to this node's BuildKit, which then asks it for files and secrets.
 func (a *Images) session(w http.ResponseWriter, c *fleet.Call) error {
-	owner := a.Who(c).Name
-	err := a.admitBuild(c)
-	if err == nil {
-		err = a.openBuild(c.Context(), owner)
-	}
-	if err != nil {
+	if err := a.admitBuild(c); err != nil {
 		return err
 	}
-	defer a.closeBuild(c.Context(), owner)
-	a.noteBuilders()
+
+	a.markSession(c)
 	a.Here(w, c)
 	return nil
 }

@@ -1,121 +1,116 @@
 package images
 
 import (
-	"archive/tar"
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
-	"io"
-	"maps"
-	"os"
-	"path"
 	"regexp"
+	"slices"
 	"strings"
 
-	"github.com/moby/go-archive/compression"
+	named "github.com/distribution/reference"
 
 	"ddocker/api/fleet"
+	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 )
 
-const (
-	// maxContext is how many bytes of a build's context are searched for the Dockerfile.
-	maxContext = 8 << 20
-	// maxUnpacked is the same for a compressed context, after it was decompressed.
-	maxUnpacked = 16 * maxContext
-	// maxDockerfile is how many bytes of the Dockerfile are read.
-	maxDockerfile = 1 << 20
-	// shortestID is the length from which the name or number of a stage is also checked as the start of an ID.
-	shortestID = 4
-)
+// A builder reads any image of its engine. These functions keep it to those that the caller may read.
 
-// withBases copies the base images of a build to the node if the cluster has them. Otherwise the
-// engine would ask a registry for them. It returns the call with its body still complete, and the
-// images that the Dockerfile names. It refuses a base with the files of another user's container. Other
-// errors are left for the engine to report.
-func (a *Images) withBases(c *fleet.Call, node string) (_ *fleet.Call, bases []string, err error) {
-	query := c.URL.Query()
-	if query.Get("remote") != "" || c.Body == nil {
-		return c, nil, nil
+// checkSource refuses an image that a build names and the caller may not read.
+func (a *Images) checkSource(c *fleet.Call, ref string) error {
+	if _, err := named.ParseAnyReference(ref); err != nil {
+		return nil // the builder reports it
 	}
-	head := new(bytes.Buffer)
-	file := path.Clean("/" + cmp.Or(query.Get("dockerfile"), "Dockerfile"))
-	text := Dockerfile(io.TeeReader(io.LimitReader(c.Body, maxContext), head), file)
-	var given map[string]string
-	json.Unmarshal([]byte(query.Get("buildargs")), &given) // the engine reports invalid arguments
-	stages := stagesOf(text)
-	for _, ref := range BaseImages(text, given) {
-		a.bringBase(c.Context(), node, ref)
-		stage := stages[strings.ToLower(ref)] || strings.Trim(ref, "0123456789") == "" // a number is a stage, too
-		if !stage {
-			bases = append(bases, ref)
+
+	err := a.CheckImage(c, ref)
+	if name, _, hasDigest := strings.Cut(ref, "@"); hasDigest && err == nil && strings.LastIndex(name, ":") > strings.LastIndex(name, "/") {
+		err = a.CheckImage(c, name)
+	}
+	if wire.IsUnknown(err) { // the builder would not pull it, because its engine has the name
+		return wire.Forbidden(`image %[1]s is none that you can use: if a registry has it, run "docker pull %[1]s" first`, ref)
+	}
+	return err
+}
+
+// listHiddenHoldings returns the images of a node that the caller may not read.
+func (a *Images) listHiddenHoldings(c *fleet.Call, node string) (hidden []ledger.Holding) {
+	built := a.Local.ReadBuilt().Images
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		if n := l.Node(node); n != nil {
+			hidden = slices.DeleteFunc(slices.Clone(n.Observed.Images), func(h ledger.Holding) bool {
+				isOwnStage := hasNoOwner(l, h.ID) && built[h.ID].User == c.Caller.Name
+				return isOwnStage || c.Caller.Reads(l.ImageContents(h.ID, c.Caller.Name))
+			})
 		}
-		if !stage || len(ref) >= shortestID {
-			if err := a.checkBase(c, node, ref); err != nil {
-				return nil, nil, err
+	})
+	return hidden
+}
+
+// matchHiddenImages returns a regular expression for BuildKit's identifiers of the images that the caller may not read, in every
+// spelling. Containerd's store keeps images without a name as moby-dangling.
+func (a *Images) matchHiddenImages(c *fleet.Call) string {
+	hidden := []string{`moby-dangling`}
+	for _, name := range a.listUnreadableNames(c) {
+		if repo, isLatest := strings.CutSuffix(name, ":latest"); isLatest {
+			hidden = append(hidden, regexp.QuoteMeta(repo)+"$")
+		}
+		hidden = append(hidden, regexp.QuoteMeta(name))
+	}
+	for _, h := range a.listHiddenHoldings(c, a.Cfg.Self) {
+		hidden = append(hidden, `.*[@/]`+h.ID)
+		for _, name := range h.Names {
+			if _, digest, isDigest := strings.Cut(name, "@"); isDigest {
+				hidden = append(hidden, `.*@`+regexp.QuoteMeta(digest))
 			}
 		}
 	}
-	out := *c
-	out.Request = c.Request.Clone(c.Context())
-	out.Body = struct {
-		io.Reader
-		io.Closer
-	}{io.MultiReader(head, c.Body), c.Body}
-	return &out, bases, nil
+	return `^docker-image[^:]*://((index\.)?docker\.io/)?(library/)?(` + strings.Join(hidden, "|") + `)(@.*)?$`
 }
 
-// Dockerfile returns the text of the file in a build's context, or "" if it cannot be found or read.
-func Dockerfile(context io.Reader, file string) string {
-	plain, err := compression.DecompressStream(context)
-	if err != nil {
-		return ""
+// refuseUnchecked refuses a build whose images cannot be known, if the node has any that the caller may not read.
+func (a *Images) refuseUnchecked(c *fleet.Call, node, why, remedy string) error {
+	if len(a.listHiddenHoldings(c, node)) == 0 {
+		return nil
 	}
-	defer plain.Close()
-	for in := tar.NewReader(io.LimitReader(plain, maxUnpacked)); ; {
-		h, err := in.Next()
-		if err != nil {
-			return ""
+	return wire.Forbidden("host %s has private images, and cannot tell which images this build reads, because %s: %s", a.Hosts.Name(node), why, remedy)
+}
+
+// prepareBases checks the images that a Dockerfile names, and copies them to the node if the cluster has them. Otherwise the engine
+// would ask a registry for them. It goes on after a refusal: "ddocker build" sends a Dockerfile only for the copies.
+func (a *Images) prepareBases(c *fleet.Call, node string, refs []string) (refused error) {
+	for _, ref := range refs {
+		err := a.checkSource(c, ref)
+		if err == nil {
+			a.bringBase(c.Context(), node, ref)
+			err = a.checkTriggers(c, node, ref)
 		}
-		if path.Clean("/"+h.Name) == file {
-			text, err := io.ReadAll(io.LimitReader(in, maxDockerfile))
-			if err != nil {
-				return ""
-			}
-			return string(text)
+		refused = cmp.Or(refused, err)
+	}
+	return refused
+}
+
+// checkTriggers checks the images that the ONBUILD steps of a base name.
+func (a *Images) checkTriggers(c *fleet.Call, node, base string) error {
+	if _, err := named.ParseAnyReference(base); err != nil || c.Caller.Admin() {
+		return nil
+	}
+
+	var facts struct{ Config struct{ OnBuild []string } }
+	text, err := a.Hosts.GetOf(c.Context(), node, "/images/"+base+"/json", 0)
+	if wire.IsEngineError(err) { // the builder gets the same error, or pulls the image
+		return nil
+	}
+	if err == nil {
+		err = json.Unmarshal(text, &facts)
+	}
+	for _, trigger := range facts.Config.OnBuild {
+		refs, _ := BaseImages(trigger, nil, false)
+		for _, ref := range refs {
+			err = cmp.Or(err, a.checkSource(c, ref))
 		}
 	}
-}
-
-var (
-	// These match the lines of a Dockerfile that declare arguments and that name images.
-	argLine  = regexp.MustCompile(`(?im)^\s*ARG\s+(\w+)(?:=(\S*))?`)
-	fromLine = regexp.MustCompile(`(?im)^\s*(?:FROM\s+(?:--\S+\s+)*|(?:COPY|ADD)\s+(?:--\S+\s+)*?--from=)(\S+)`)
-	// stageLine matches the line that names a stage.
-	stageLine = regexp.MustCompile(`(?im)^\s*FROM\s.*\sAS\s+(\S+)`)
-)
-
-// BaseImages returns the images that a Dockerfile names, after it has inserted the build's arguments.
-func BaseImages(dockerfile string, given map[string]string) (refs []string) {
-	args := map[string]string{}
-	for _, m := range argLine.FindAllStringSubmatch(dockerfile, -1) {
-		args[m[1]] = strings.Trim(m[2], `"'`)
-	}
-	maps.Copy(args, given)
-	for _, m := range fromLine.FindAllStringSubmatch(dockerfile, -1) {
-		refs = append(refs, os.Expand(m[1], func(name string) string { return args[name] }))
-	}
-	return refs
-}
-
-// stagesOf returns the names in a Dockerfile that mean no image, in lower case: its stages and the empty base.
-func stagesOf(dockerfile string) map[string]bool {
-	stages := map[string]bool{"scratch": true}
-	for _, m := range stageLine.FindAllStringSubmatch(dockerfile, -1) {
-		stages[strings.ToLower(m[1])] = true
-	}
-	return stages
+	return err
 }
 
 // bringBase copies an image to the node if the cluster has it and the node does not.

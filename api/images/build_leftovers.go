@@ -7,6 +7,7 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/local"
+	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 )
@@ -41,6 +42,26 @@ func (a *Images) noteBuilt(ctx context.Context, owners []string, before, now map
 	if err != nil {
 		a.Log.Warn("cannot note whose build has made images", "err", err)
 	}
+}
+
+// recordResult makes the caller an owner of the image that a build on the node has reported. That is certain also beside another
+// user's build. The result of a Dockerfile with only a FROM is its base, which keeps its owners.
+func (a *Images) recordResult(ctx context.Context, c *fleet.Call, node, reported string) error {
+	id, err := a.imageOn(ctx, node, reported)
+	if wire.IsEngineError(err) { // it was only pushed, or went to the client
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	isRead := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool {
+		return l.ImageContents(id, c.Caller.Name).IsReadBy(c.Caller.Name, ledger.Member)
+	})
+	if isRead {
+		return nil
+	}
+	return a.recordImage(ctx, node, reported, c.Caller.Name)
 }
 
 // noteBuilders notes who has builds open. Call it before BuildKit adds to its cache, and when a build has ended.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -21,7 +22,7 @@ import (
 func (a *Images) buildsOn(c *fleet.Call) (node string, _ *fleet.Call, err error) {
 	query := c.URL.Query()
 	mode := query.Get("networkmode")
-	if query.Get("version") == "2" || slices.Contains([]string{"", "default"}, mode) || slices.Contains(wire.Predefined, mode) {
+	if usesBuildKit(c) || !joinsNetwork(query) {
 		return a.Cfg.Self, c, nil
 	}
 	if ref, joins := strings.CutPrefix(mode, admission.ModeContainer); joins {
@@ -41,6 +42,12 @@ func (a *Images) buildsOn(c *fleet.Call) (node string, _ *fleet.Call, err error)
 	return node, c.WithQuery(query), nil
 }
 
+// joinsNetwork reports whether a build asks for a network that a user has made, or for that of a container.
+func joinsNetwork(query url.Values) bool {
+	mode := query.Get("networkmode")
+	return mode != "" && mode != "default" && !slices.Contains(wire.Predefined, mode)
+}
+
 // buildThere lets another node's engine build an image without names, and then gives it the names.
 func (a *Images) buildThere(w http.ResponseWriter, c *fleet.Call, node string, names []string) error {
 	query := c.URL.Query()
@@ -48,13 +55,10 @@ func (a *Images) buildThere(w http.ResponseWriter, c *fleet.Call, node string, n
 	seen := &seenStatus{ResponseWriter: wire.Duplex(w)}
 	seen.Header().Del("Content-Length")
 	built := &BuiltImage{ResponseWriter: seen}
-	request, bases, err := a.withBases(c.WithQuery(query), node)
-	if err != nil {
+	if err := a.sendBuild(built, c.WithQuery(query), node, names); err != nil && seen.status == 0 {
 		return err
 	}
-	defer a.claimBases(c, node, bases, names)()
-	a.Send(built, request, node, c.Ref)
-	if seen.status != http.StatusOK || built.ID == "" {
+	if seen.status != http.StatusOK || built.ID == "" || c.Context().Err() != nil {
 		return nil // the engine has reported the error
 	}
 	out := &wire.Messages{W: w, Begun: true}
@@ -77,6 +81,9 @@ func (a *Images) nameBuilt(c *fleet.Call, node, built string, names []string) er
 	id, err := a.imageOn(c.Context(), node, built)
 	if err != nil {
 		return fmt.Errorf("cannot find the new image on host %s: %w", a.Hosts.Name(node), err)
+	}
+	if err := a.recordResult(c.Context(), c, node, built); err != nil {
+		return err
 	}
 	for _, name := range names {
 		means, _ := a.imageInLedger(name)
@@ -121,7 +128,7 @@ func (b *BuiltImage) readMessage(line []byte) {
 	}
 	json.Unmarshal(line, &m) // BuildKit's progress has a string in Aux, which is left out
 	switch text := builtText.FindStringSubmatch(m.Stream); {
-	case m.ErrorDetail != nil:
+	case m.ErrorDetail != nil, len(line) >= wire.MaxLine: // an error may be too long to read, and a step can print any ID
 		b.ID = ""
 	case wire.ImageID.MatchString(m.Aux.ID):
 		b.ID = m.Aux.ID

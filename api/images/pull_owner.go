@@ -188,6 +188,8 @@ func (a *Images) claimBases(c *fleet.Call, node string, bases, targets []string)
 		for _, claim := range claims {
 			if i := find(claim.Name); i == nil || i.Claim == claim.Claim {
 				a.endPull(c, claim, "", c.Context().Err()) // the builder has reported a base that it did not get
+			} else if i.ID != "" && i.Owner == claim.Owner { // the node has fulfilled the claim during the build
+				a.notePublic(context.WithoutCancel(c.Context()), c, claim.Name, i.ID)
 			}
 		}
 	}

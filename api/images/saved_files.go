@@ -4,8 +4,6 @@ import (
 	"context"
 	"encoding/json"
 
-	named "github.com/distribution/reference"
-
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
@@ -24,14 +22,6 @@ func (a *Images) readFacts(ctx context.Context, node, ref string) (facts imageFa
 		err = json.Unmarshal(text, &facts)
 	}
 	return facts, err
-}
-
-// checkBase is [Images.CheckImage] for a base of a build. The builder cannot pull an image in the place of one that is hidden.
-func (a *Images) checkBase(c *fleet.Call, _, ref string) error {
-	if _, err := named.ParseAnyReference(ref); err != nil {
-		return nil // the builder reports it
-	}
-	return a.CheckImage(c, ref)
 }
 
 // checkExport refuses to give a user an image that the cluster made of another user's container for its own work, even if it is

@@ -54,7 +54,7 @@ func (l *Local) NoteBuilt(more BuiltImages, isGone func(id string, i BuiltImage)
 	l.noting.Lock()
 	defer l.noting.Unlock()
 
-	built := l.readBuilt()
+	built := l.ReadBuilt()
 	maps.DeleteFunc(built.Images, isGone)
 	maps.Copy(built.Images, more)
 	return l.writeBuilt(built)
@@ -65,7 +65,7 @@ func (l *Local) NoteBuilders(listUsers func() []string) error {
 	l.noting.Lock()
 	defer l.noting.Unlock()
 
-	built, users, now := l.readBuilt(), listUsers(), time.Now()
+	built, users, now := l.ReadBuilt(), listUsers(), time.Now()
 	if slices.Equal(built.FindBuilders(now), users) {
 		return nil
 	}
@@ -83,8 +83,8 @@ func (l *Local) endBuilders() {
 	}
 }
 
-// readBuilt returns nothing for a missing or damaged file. Only administrators can then remove what earlier builds have left.
-func (l *Local) readBuilt() Built {
+// ReadBuilt returns nothing for a missing or damaged file. Only administrators can then remove what earlier builds have left.
+func (l *Local) ReadBuilt() Built {
 	var built Built
 	if text, err := os.ReadFile(l.Cfg.BuiltFile); err != nil || json.Unmarshal(text, &built) != nil || built.Images == nil {
 		return Built{Images: BuiltImages{}}
@@ -99,4 +99,4 @@ func (l *Local) writeBuilt(built Built) error {
 	return durable.Write(l.Cfg.BuiltFile, wire.Raw(built))
 }
 
-func (l *Local) built(w http.ResponseWriter) { wire.Reply(w, http.StatusOK, l.readBuilt()) }
+func (l *Local) built(w http.ResponseWriter) { wire.Reply(w, http.StatusOK, l.ReadBuilt()) }

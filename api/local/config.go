@@ -190,6 +190,8 @@ type Config struct {
 	AdmittedDir string
 	// BuiltFile has what is [Built]. Tests may leave it empty.
 	BuiltFile string
+	// BuildKey is a secret that all nodes have. What separates the users' build caches derives from it.
+	BuildKey []byte
 	// Socket is where this node serves local clients. A container that mounts the engine's socket
 	// gets this one instead.
 	Socket string

@@ -265,7 +265,7 @@ func (n *Images) doubt(claim string) {
 	}
 }
 
-// HoldClaim leaves a claim to its pull until release is called. Reconcile would fulfil it as soon as the engine
+// HoldClaim leaves a claim to its pull or build until release is called. Reconcile would fulfil it as soon as the engine
 // has the tag, without the mark that the image is a registry's.
 func (n *Images) HoldClaim(claim string) (release func()) {
 	n.Mu.Lock()
@@ -309,14 +309,20 @@ func (n *Images) Withholds(name string) bool {
 }
 
 // NamesUnsettled reports whether a name must still be added or removed here. A name that went to an
-// image which is not here does not count: its removal waits until that image arrives.
+// image which is not here does not count: its removal waits until that image arrives. Nor does a claim that
+// a pull or a build holds.
 func (n *Images) NamesUnsettled() (waiting bool) {
+	n.Mu.Lock()
+	held := maps.Clone(n.pulling)
+	n.Mu.Unlock()
+	isLeft := func(claim *ledger.Image) bool { return !held[claim.Claim] }
+
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		waits := func(r ledger.Removal) bool {
 			i, here := l.Image(r.Name), l.Node(n.Cfg.ID)
 			return r.Moved && here != nil && (i == nil || !here.HasImage(i.ID))
 		}
-		waiting = len(l.Claims(n.Cfg.ID)) > 0 || slices.ContainsFunc(l.Removals(n.Cfg.ID), func(r ledger.Removal) bool { return !waits(r) })
+		waiting = slices.ContainsFunc(l.Claims(n.Cfg.ID), isLeft) || slices.ContainsFunc(l.Removals(n.Cfg.ID), func(r ledger.Removal) bool { return !waits(r) })
 	})
 	return waiting
 }

@@ -162,9 +162,8 @@ func addInstallers(t *testing.T, admin *lab.Host, tools string) {
 // pruneBuildCache lets two users of one host build. A prune then takes only the cache of its own user.
 func pruneBuildCache(t *testing.T, user, other *lab.Laptop, tools string) {
 	// Each build notes its word in its user's cache mount. The image has all the words that it found there.
-	// The comment keeps the users from sharing the step's result.
 	build := func(word string) string {
-		return `printf 'FROM busybox\nRUN --mount=type=cache,id=%s,target=/c echo ` + word + ` >>/c/words; cat /c/words >/words # %s\n' $USER $USER |
+		return `printf 'FROM busybox\nRUN --mount=type=cache,target=/c echo ` + word + ` >>/c/words; cat /c/words >/words\n' |
 			ddocker build -q -t $USER - >/dev/null; ddocker run --rm $USER cat /words; ddocker rmi $USER >/dev/null`
 	}
 	for _, u := range []*lab.Laptop{user, other} {
@@ -197,7 +196,21 @@ func buildWithBuildKit(t *testing.T, l *lab.Lab, user, other *lab.Laptop, tools 
 	user.Want(t, "id=$("+build+"-q --label new=1 build); ddocker run --rm --node h2 $id cat /made; ddocker rmi $id", "(?s)7\n.*Deleted")
 	user.Want(t, "! ddocker build --no-cache -t kit:failed build", "run/secrets/token")
 
+	// A colleague gets neither the name, nor the image, nor what the secret has made, nor the records.
+	other.Want(t, "mkdir -p .docker/cli-plugins; ln -s "+tools+"/installers/bin/docker-buildx .docker/cli-plugins/", "")
+	other.Want(t, "! echo FROM busybox | ddocker build -t kit:0 -", "belongs to alice")
+	other.Want(t, "! echo FROM busybox | ddocker build -o type=image,name=kit:0 -", "belongs to alice")
+	other.Want(t, "! printf 'FROM busybox\\nCOPY --from=kit:0 /made /' | ddocker build -", "belongs to alice")
+	const fetch = "printf 'FROM busybox\\nRUN --mount=type=secret,id=token cat /run/secrets/token >/got || echo none >/got' | "
+	user.Want(t, "ddocker run --rm $("+fetch+build+"-q -) cat /got", "hidden\n$")
+	other.Want(t, "ddocker run --rm $("+fetch+"ddocker build -q -) cat /got", "none\n$")
+
+	// What the classic builder would make differently.
+	user.Want(t, `mkdir differs; cd differs; touch .env; echo .env >Dockerfile.dockerignore
+		printf 'FROM busybox AS base\nARG CUDA=12.4\nFROM base\nVOLUME /v\nCOPY . /v\nRUN echo $CUDA >/v/made' >Dockerfile
+		ddocker run --rm $(ddocker build -q --load .) sh -c 'test -e /v/.env || cat /v/made'`, "12.4\n$")
+
 	// The name is the user's, although another build is open on that host.
-	other.Start(t, "printf 'FROM busybox\\nRUN echo $((6*7)); sleep 1000' | ddocker build -").Expect(t, "\n42\n")
+	other.Start(t, "printf 'FROM busybox\\nRUN echo $((6*7)); sleep 1000' | ddocker build --progress plain -").Expect(t, " 42\n")
 	user.Want(t, build+"-q --label beside=1 -t kit:beside build; ddocker images --format '{{.Owner}}' kit:beside", "\nalice\n$")
 }

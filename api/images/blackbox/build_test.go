@@ -17,6 +17,7 @@ import (
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine/enginetest"
+	"ddocker/test/require"
 )
 
 func TestARefusedBuildHasALength(t *testing.T) {
@@ -121,11 +122,12 @@ func TestABuildThatFailsHasNoImage(t *testing.T) {
 	id := "sha256:" + strings.Repeat("a", 64)
 	stage := `{"aux":{"ID":"` + id + `"}}` + "\r\n"
 	for end, made := range map[string]bool{
-		`{"stream":"Successfully built aaaaaaaaaaaa\n"}`:         true,
-		`{"id":"moby.buildkit.trace","aux":"Cg=="}`:              true,
-		`{"stream":"\"errorDetail\": is what a step printed\n"}`: true,
-		`{"errorDetail":{"message":"no"},"error":"no"}`:          false,
-		`{ "error" : "no", "errorDetail" : {} }`:                 false,
+		`{"stream":"Successfully built aaaaaaaaaaaa\n"}`:                  true,
+		`{"id":"moby.buildkit.trace","aux":"Cg=="}`:                       true,
+		`{"stream":"\"errorDetail\": is what a step printed\n"}`:          true,
+		`{"errorDetail":{"message":"no"},"error":"no"}`:                   false,
+		`{"errorDetail":{"message":"` + strings.Repeat("x", wire.MaxLine): false,
+		`{ "error" : "no", "errorDetail" : {} }`:                          false,
 	} {
 		built := &images.BuiltImage{ResponseWriter: &wire.Recorder{Headers: http.Header{}}}
 		for _, line := range []string{stage[:20], stage[20:] + end[:5], end[5:] + "\r\n"} {
@@ -137,47 +139,38 @@ func TestABuildThatFailsHasNoImage(t *testing.T) {
 	}
 }
 
-// Only the engine knows the results of a build over /grpc.
 func TestWhatBuildKitTagsIsTheClustersBeforeItIsAskedFor(t *testing.T) {
-	for _, path := range []string{"/session", "/grpc"} {
-		apitest.InWorld(t, 2, func(w *apitest.World) {
-			h := w.Hosts[0]
-			h.Twin.AddImage("mine:1") // made on the host before the build
-			w.Settle()
-			conn, in := h.Upgrade(path)
-			fmt.Fprintln(conn, "hello")
-			if line, err := in.ReadString('\n'); line != "hello\n" {
-				t.Fatalf("%q, %v", line, err)
-			}
-			h.Twin.AddLayered("built:1", []byte("a layer"))
-			h.Create("open", `{"Image":"built:1","Labels":{"ddocker.node":"n2"}}`) // while the connection is open
-			if i := w.ImageNamed("built:1"); i.Owner != "alice" {
-				t.Errorf("the cluster has %+v", i)
-			}
-			first := w.ImageNamed("built:1").ID
-			h.Twin.AddLayered("other:1", []byte("another layer"))
-			h.Twin.Tag("other:1", "built:1")
-			conn.Close()
-			synctest.Wait()
-			if i := w.ImageNamed("built:1"); i.ID == first || i.ID != w.ImageNamed("other:1").ID {
-				t.Errorf("after the session the cluster has %+v", i)
-			}
-			if n := len(h.API.Images.Builds.Owners); n != 0 {
-				t.Errorf("%d builds are still open", n)
-			}
-		})
-	}
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		h := w.Hosts[0]
+		end := h.OpenBuild("built:1")
+		h.Twin.AddLayered("built:1", []byte("a layer"))
+		require.NoError(t, end(h.ImageID("built:1")))
+		first := w.ImageNamed("built:1")
+		if first.Owner != "alice" || first.ID == "" {
+			t.Errorf("the cluster has %+v", first)
+		}
+
+		end = h.OpenBuild("built:1")
+		h.Twin.AddLayered("built:1", []byte("another layer"))
+		h.Create("open", `{"Image":"built:1","Labels":{"ddocker.node":"n2"}}`) // while the build pushes
+		if p := w.Placement("open"); p.ImageID == first.ID {
+			t.Error("the container has the earlier image")
+		}
+		require.NoError(t, end(""))
+		if n := len(h.API.Images.Builds.Owners); n != 0 {
+			t.Errorf("%d builds are still open", n)
+		}
+	})
 }
 
-// BuildKit's client ends before its connection does, and the host looks at its engine in between.
-func TestANameStaysItsBuildersWhileTheConnectionIsOpen(t *testing.T) {
+// A push follows the tag, and the host looks at its engine in between.
+func TestANameStaysItsBuildersWhileTheBuildIsOpen(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
 		h := w.Hosts[0]
 		w.As("bob", ledger.Member)
 		h.Build("t=old:1", "FROM busybox:latest\nRUN one")
 		replaced := w.ImageNamed("old:1").ID
-		conn, _ := h.Upgrade("/grpc")
-		defer conn.Close()
+		end := h.OpenBuild("old:1,new:1")
 
 		// With containerd's store, an image goes when a build takes its last name.
 		h.Twin.AddLayered("old:1", []byte("rebuilt"))
@@ -188,13 +181,16 @@ func TestANameStaysItsBuildersWhileTheConnectionIsOpen(t *testing.T) {
 		w.Settle()
 
 		for _, name := range []string{"new:1", "old:1"} {
+			if i := w.LedgerImage(name); i != nil && i.Owner != "bob" {
+				t.Errorf("the cluster has %+v", i)
+			}
 			w.WantWords(h.Build("t="+name, "FROM busybox:latest\nRUN two"), "Successfully tagged")
 			if i := w.ImageNamed(name); i.Owner != "bob" {
 				t.Errorf("the cluster has %+v", i)
 			}
 		}
 
-		conn.Close()
+		require.NoError(t, end(""))
 		w.Settle()
 		if ledger.See(h.Replica, func(l *ledger.Ledger) bool { return l.Node(h.ID).HasImage(replaced) }) {
 			t.Error("the cluster still counts the replaced image")
@@ -213,18 +209,20 @@ func TestABusyEngineLosesNoNameThatWasBuilt(t *testing.T) {
 				h := w.Hosts[0]
 				h.Build("t=built:1", "FROM busybox:latest\nRUN one")
 				first := w.ImageNamed("built:1").ID
-				conn, in := h.Upgrade("/session")
-				fmt.Fprintln(conn, "hello")
-				in.ReadString('\n')
+				end := h.OpenBuild("built:1,new:1")
 				h.Twin.AddLayered("built:1", []byte("a layer"))
+				h.Twin.Tag("built:1", "new:1")
+				built := h.ImageID("built:1")
+
 				busy[0](h)
-				conn.Close()
-				time.Sleep(15 * time.Second)
-				busy[1](h)
-				time.Sleep(10 * time.Second)
+				time.AfterFunc(15*time.Second, func() { busy[1](h) })
+				_ = end(built) // the client may be told of the trouble
+				time.Sleep(2 * time.Minute)
 				synctest.Wait()
-				if i := w.ImageNamed("built:1"); i.ID == first || i.Owner != "alice" {
-					t.Errorf("after the session the cluster has %+v", i)
+				for _, name := range []string{"built:1", "new:1"} {
+					if i := w.ImageNamed(name); i.ID == first || i.ID == "" || i.Owner != "alice" {
+						t.Errorf("after the build the cluster has %+v", i)
+					}
 				}
 				if n := len(h.API.Images.Builds.Owners); n != 0 {
 					t.Errorf("%d builds are still open", n)

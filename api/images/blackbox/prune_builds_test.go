@@ -99,8 +99,7 @@ func TestNobodyIsBuildingAfterACrash(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
 		h := w.Hosts[0]
 		w.As("bob", ledger.Member)
-		conn, _ := h.Upgrade("/grpc")
-		defer conn.Close()
+		defer h.OpenBuild("")("")
 		w.Settle()
 		beforeCrash := time.Now()
 		time.Sleep(time.Second)

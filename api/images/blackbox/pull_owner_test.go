@@ -72,8 +72,7 @@ func TestPullOfAllTagsIsTheCallersWhileAnotherUserBuilds(t *testing.T) {
 		h := w.Hosts[0]
 		w.Registry.Publish("private:1")
 		w.Registry.Publish("private:2")
-		session, _ := h.Upgrade("/session")
-		defer session.Close()
+		defer h.OpenBuild("")("")
 		w.As("bob", ledger.Member)
 		h.Want(http.StatusOK, "Downloaded newer image", wire.Post, "/images/create?fromImage=private", "")
 		for _, name := range []string{"private:1", "private:2"} {
@@ -104,8 +103,7 @@ func TestPullOfAllTagsIsTheCallersWhenTheEngineIsAhead(t *testing.T) {
 			for _, name := range names {
 				w.Registry.Publish(name)
 			}
-			session, _ := h.Upgrade("/session")
-			defer session.Close()
+			defer h.OpenBuild("")("")
 			w.As("bob", ledger.Member)
 			ctx, cancel := context.WithCancel(w.Context())
 			defer cancel()
