@@ -74,6 +74,7 @@ func TestAContainerIsRestoredAfterAnAdministratorsPrune(t *testing.T) {
 		}
 
 		s.must(kim.ContainerRemove(s.soon(), "nb", container.RemoveOptions{Force: true}))
+		s.must(s.entry.send(s.soon(), "kim", http.MethodDelete, protocol.FillPath(protocol.PathBackup, "nb")+"?force=1", nil, nil))
 		for _, name := range []string{"data", "sets"} { // their backups outlive the container
 			s.must(kim.VolumeRemove(s.soon(), name, false))
 		}
@@ -97,6 +98,20 @@ func TestAVolumeIsRestoredAfterAnAdministratorsPrune(t *testing.T) {
 		if told := s.notices("kim", protocol.NoticeRemoved); told != "" {
 			t.Errorf("kim is still told: %s", told)
 		}
+	})
+}
+
+func TestARepeatedPurgeDeletesTheBackupsThatAnInterruptedOneHasLeft(t *testing.T) {
+	withVolumeBackup(t, func(t *testing.T, s *saved) {
+		s.removeUsersOfHome()
+		s.must(s.entry.docker().VolumeRemove(s.soon(), "home", false))
+		_ = s.entry.ask(http.MethodDelete, protocol.FillPath(protocol.PathUser, "kim"), nil) // she may never have been added
+
+		if _, kept := s.purge("kim"); len(kept) > 0 {
+			t.Errorf("the purge keeps %q", kept)
+		}
+		time.Sleep(sweptWithin)
+		s.wantStages()
 	})
 }
 

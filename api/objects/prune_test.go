@@ -103,6 +103,7 @@ func TestAnOldHostMakesNoClientPruneNamedVolumes(t *testing.T) {
 func TestUsersPruneNoNamesOfImagesThatOthersGave(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.CreateBelongings("carol", "n1")
+		w.ShareImage("carol:latest")
 		w.CreateBelongings("bob", "n2")
 		h := w.Hosts[0]
 		h.Want(http.StatusCreated, "", wire.Post, "/images/carol/tag?repo=shared", "") // bob's name for carol's image

@@ -136,7 +136,7 @@ func (p *imagePlay) playPlatforms() {
 	run(runtime.GOARCH, 1)
 	run(foreign, 2)
 	// The name has left the image of h3, whose engine can drop a last name only with the image.
-	if r := p.lab.Host(1).Run("ddocker", "image", "prune", "-f"); r.Code != 0 {
+	if r := p.lab.Host(1).Run("ddocker", "image", "prune", "-f", "--all-users"); r.Code != 0 {
 		p.t.Fatal(r.Stderr)
 	}
 }
