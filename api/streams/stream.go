@@ -210,6 +210,9 @@ func (s *Stream) cause() string {
 		return "the container belongs to another user now, or is no longer shared"
 	}
 	if s.lapsed.Load() {
+		if why := ledger.See(s.api.Cfg.Log, func(l *ledger.Ledger) string { return l.WhyLoginEnded(s.Call.Caller.Key) }); why != "" {
+			return why
+		}
 		return s.Call.Caller.Name + " was removed from the cluster's users, or has another role now, or the key was revoked or has expired"
 	}
 	if s.api.Open.stopping.Load() {
