@@ -10,7 +10,7 @@ const [dir, script, memberAddress, adminAddress, memberCommand] = process.argv.s
 const lab = (...args) => execFileSync(script, args, { stdio: 'pipe', timeout: 120_000 }).toString();
 const ddocker = (...args) => lab('exec', '1', process.env.DDOCKER_BIN, ...args);
 const member = (...args) => execFileSync('bash', [memberCommand, ...args], { stdio: 'pipe', timeout: 120_000 });
-const configure = settings => execFileSync(script, ['exec', '1', process.env.DDOCKER_BIN, 'config', 'apply', '-'], { input: JSON.stringify(settings), stdio: 'pipe', timeout: 120_000 });
+const configure = settings => execFileSync(script, ['exec', '1', process.env.DDOCKER_BIN, 'config', 'apply', '--yes', '-'], { input: JSON.stringify(settings), stdio: 'pipe', timeout: 120_000 });
 const see = (page, selector, hasText) => page.locator(selector, { hasText }).first().waitFor();
 const click = (page, name) => page.getByRole('button', { name }).or(page.getByRole('link', { name })).click();
 const newsOf = page => page.getByRole('log', { name: 'Notices' });

@@ -5,7 +5,7 @@ import { h } from './dom.js';
 import { showLog } from './log.js';
 import { clock, downloadButton, empty, problem, section, sentence, since } from './parts.js';
 import { askRecords, recordSection } from './record.js';
-import { recent, redraw, state, watch } from './state.js';
+import { manages, recent, redraw, state, watch } from './state.js';
 import { showTerminal } from './terminal.js';
 import { explanation } from './why.js';
 
@@ -64,7 +64,7 @@ export function showContainer(name, tab, find) {
   }
 
   function backup(c) {
-    const { value: b, error } = c.ID ? recent(`/ddocker/containers/${c.ID}/backup`, 60) : {}; // an error, also after the backup has ended
+    const { value: b, error } = c.ID && manages(c.Owner) ? recent(`/ddocker/containers/${c.ID}/backup`, 60) : {}; // an error, also after the backup has ended
     return !error && b?.Every && [
       h('p.soft', `${c.Name} is backed up every ${b.Every}. ` + (b.Host ? `The backup on ${b.Host} is ${since(b.At)} old.` : 'There is no backup yet.')),
       b.Failing && problem(`backups have been failing since ${clock(b.Failing)}: ${b.Why}`),
