@@ -150,7 +150,7 @@ func TestASecretStaysWithItsContainerAndReachesNoOtherUser(t *testing.T) {
 		hidden := 0
 		askEverything(w, things, func(row *fleet.Route, path string, got apitest.Answer) {
 			text := fmt.Sprint(got.Header, got.Body)
-			hidden += strings.Count(text, "DB_PASSWORD="+wire.Hidden)
+			hidden += strings.Count(text, `"Env":[]`)
 			if strings.Contains(text, marked) || strings.Contains(text, unmarked) {
 				t.Errorf("%s %s tells bob %.2000s", row.Method, path, text)
 			}
