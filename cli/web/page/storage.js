@@ -101,9 +101,9 @@ function itemRow({ item, bytes }) {
   const label = `Remove ${item.Kind} ${item.Name}`;
   return h('li', { key: item.Kind + item.ID, 'data-item': `${item.Kind} ${item.Name}` },
     h('div.grow', h('b', item.Name), ' ', badge(item.Kind), ' ', state.now.Admin && (item.Owner ? person(item.Owner) : badge('no owner')),
-      h('p.soft', facts(describeVersions(item), hostsOf(item), describeAge(item), item.Shared && `shares another ${size(item.Shared)}`, item.NeededBy && 'needed by ' + item.NeededBy))),
+      h('p.soft', facts(describeVersions(item), hostsOf(item), describeAge(item), item.Shared && `shares another ${size(item.Shared)}`, item.NeededBy && 'needed by ' + item.NeededBy)),
+      chooseVersion(item)),
     h('span.when', bytes < 0 ? 'size unknown' : size(bytes)),
-    chooseVersion(item),
     h('div.action', item.Removals || item.chosen
       ? h('button', { onclick: () => remove(item), 'aria-label': label, 'aria-disabled': item.isPending }, item.isPending ? 'Removing…' : 'Remove')
       : h('span.soft', item.InUse ? 'in use' : 'needed')),
