@@ -76,7 +76,7 @@ func TestDrainedHostsCanBeSwitchedOff(t *testing.T) {
 				if len(running) != 2 {
 					s.t.Errorf("without %v, the image is on %v", drained, running)
 				}
-				s.up()[0].mustRun(wanted{name: "fit", image: "mine:1", labels: protocol.LabelData + "=set:/data"})
+				s.up()[0].mustRun(wanted{name: "fit", image: "mine:1", labels: protocol.LabelData + "=kim/set:/data"})
 			})
 		})
 	}

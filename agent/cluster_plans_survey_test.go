@@ -114,7 +114,7 @@ func (c *colleagues) findVersions() {
 	for _, d := range listed {
 		t := c.things[slices.IndexFunc(c.things, func(t *markedThing) bool { return t.id == d.ID })]
 		t.version = protocol.DatasetRef{Owner: d.Owner, Name: d.Name, Version: d.Version}
-		for _, ref := range []string{d.Name, d.Owner + "/" + d.Name, fmt.Sprint(d.Name, "@", d.Version)} {
+		for _, ref := range []string{d.Name, d.Owner + "/" + d.Name, fmt.Sprint(d.Name, "@", d.Version), t.version.String()} {
 			c.routes[protocol.FillPath(protocol.PathDatasetArchive, ref)] = true
 		}
 	}

@@ -25,7 +25,7 @@ func TestAnArchivedMemberWithAScratchMountIsReadLentAndRetried(t *testing.T) {
 			root := must(h.inside().data.Root(w.soon()))
 			return must(filepath.Glob(root + "/scratch/*" + pattern))
 		}
-		labels := map[string]string{protocol.LabelJob: "prep", protocol.LabelData: "set:/data:scratch"}
+		labels := map[string]string{protocol.LabelJob: "prep", protocol.LabelData: "kim/set:/data:scratch"}
 		w.must(h.docker().ContainerCreate(w.soon(), &container.Config{Image: "busybox", Labels: labels}, nil, nil, nil, "prep"))
 		h.wantJob(time.Minute, "prep", "runs")
 		w.must(nil, os.Remove(layerFiles("/merged/files/data")[0]))

@@ -45,7 +45,7 @@ func (s squeeze) addSpareImage() (isThere func() bool) {
 
 func (s squeeze) addSpareDataset() (isThere func() bool) {
 	s.uploadUnits(s.entry, "old", spareUnits)
-	s.spread(wanted{labels: protocol.LabelData + "=old:/data"})
+	s.spread(wanted{labels: protocol.LabelData + "=kim/old:/data"})
 
 	dir := listVersionDirs(s.target)[0]
 	return func() bool { return slices.Contains(listVersionDirs(s.target), dir) }
@@ -101,7 +101,7 @@ func (s squeeze) receiveDataset(size int) error {
 	leaveUnitsFree(s.target, calmUnits)
 	s.uploadUnits(s.entry, "new", size)
 
-	return s.useOnce(wanted{on: s.target.name, labels: protocol.LabelData + "=new:/data"})
+	return s.useOnce(wanted{on: s.target.name, labels: protocol.LabelData + "=kim/new:/data"})
 }
 
 func (s squeeze) receiveUpload(size int) error {
