@@ -121,8 +121,6 @@ func (p *purge) whyKept(l *ledger.Ledger, h *holding) string {
 		return keptForAll
 	case p.down[b.Host]:
 		return fmt.Sprintf("host %s is down", b.Host)
-	case len(h.parts()) > 0 && !p.approved.Covers(h.parts()[0]):
-		return "it was made, started or changed meanwhile"
 	case o != nil:
 		users = l.UsersOf(o)
 	case b.Kind == ledger.KindDataset:
@@ -141,6 +139,11 @@ func (p *purge) whyKept(l *ledger.Ledger, h *holding) string {
 		if !p.removed[plans.Container(l, user).ID] {
 			return fmt.Sprintf("container %s of %s uses it", user.Name, user.Owner)
 		}
+	}
+
+	// This comes last, because what the plan has kept for a reason above is not approved either.
+	if parts := h.parts(); len(parts) > 0 && !p.approved.Covers(parts[0]) {
+		return "it was made, started or changed meanwhile"
 	}
 	return ""
 }
