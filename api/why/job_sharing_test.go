@@ -223,7 +223,9 @@ func TestWhyAMemberCouldNotStartIsPrivateUntilItsJobIsShared(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		h := w.Hosts[0]
 		w.Hosts[1].Twin.RefuseIf(func(r *http.Request) string {
-			if path.Base(r.URL.Path) == "start" {
+			// The host's trial container must start, or the host is blamed.
+			p := ledger.See(h.Replica, func(l *ledger.Ledger) *ledger.Placement { return l.PlacementOf(path.Base(path.Dir(r.URL.Path))) })
+			if path.Base(r.URL.Path) == "start" && p != nil {
 				return "no such file: marker"
 			}
 			return ""
