@@ -107,12 +107,13 @@ func (a *Containers) adviseOtherName(c *fleet.Call, name string, job *ledger.Job
 		}
 	}
 
-	switch {
-	case rival.Name != name:
+	if rival.Name != name {
 		return err
-	case rival.Owner() != c.Caller.Name:
-		return a.ExplainConflict(c, refusal, rival.Owner())
-	case rival.Placement != nil && rival.Placement.Job != nil:
+	}
+	if explained := a.ExplainConflict(c, refusal, rival.Owner()); explained != refusal {
+		return explained
+	}
+	if rival.Placement != nil && rival.Placement.Job != nil {
 		return refusal.WithAdvice(" To keep that container's results, choose another --name instead, or leave the name out.")
 	}
 	return err
