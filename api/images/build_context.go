@@ -132,6 +132,11 @@ func RepackContext(to io.Writer, context io.Reader, file string, check func(dock
 		}
 	}
 
+	// A server notices that its client has gone only after the end of the body.
+	if _, err := buffered.WriteTo(io.Discard); err != nil {
+		return err
+	}
+
 	if last == nil || hasLinks && path.Clean("/"+last.Name) != wanted { // a link could bring the name that precedes the fallback
 		err = check("", "the context has no regular file "+wanted[1:])
 	} else if err = check(string(text), ""); err == nil {

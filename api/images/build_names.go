@@ -8,14 +8,20 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/internal/clock"
 )
 
 // An engine gives a name to whoever builds it, and may then delete the image that had it. So a build starts only when all its
 // names are its user's in the ledger: those that were free are claimed until it ends.
+
+// watchEvery keeps a busy log from making a build search its node's images all the time.
+const watchEvery = 50 * time.Millisecond
 
 // exportedTags returns the names that an exporter of BuildKit gives on the engine. It removes the one attribute that would give
 // others.
@@ -118,12 +124,21 @@ func (a *Images) beginBuild(c *fleet.Call, names []string, hasCache bool) (end f
 		names = nil
 	}
 
+	watching, stopWatching := context.WithCancel(c.Context())
+	var watcher sync.WaitGroup
+	if len(names) > len(claims) {
+		before := a.findTagged(names)
+		watcher.Go(func() { a.publishEarly(watching, names, owner, before) })
+	}
+
 	isEnded := false
 	end = func(built string) (err error) {
 		if isEnded {
 			return nil
 		}
 		isEnded = true
+		stopWatching()
+		watcher.Wait()
 		defer a.closeBuild(c.Context(), owner)
 		defer release()
 
@@ -180,6 +195,43 @@ func (a *Images) holdNames(c *fleet.Call, names []string) (claims []ledger.Claim
 		}
 	}
 	return claims, release, nil
+}
+
+// findTagged returns the images for which this node has last reported the names.
+func (a *Images) findTagged(names []string) map[string]string {
+	tagged := map[string]string{}
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		if n := l.Node(a.Cfg.Self); n != nil {
+			for _, h := range n.Observed.Images {
+				for _, name := range h.Names {
+					if slices.Contains(names, name) {
+						tagged[name] = h.ID
+					}
+				}
+			}
+		}
+	})
+	return tagged
+}
+
+// publishEarly publishes a name without a claim as soon as the node reports it for a new image, until ctx ends. Such an image counts
+// as the host's own, which all users may read, and a push can delay the build's end for long.
+func (a *Images) publishEarly(ctx context.Context, names []string, owner string, before map[string]string) {
+	for {
+		changed := a.Cfg.Log.Changed()
+		for name, id := range a.findTagged(names) {
+			if id != before[name] && a.claimed(name) == nil && a.publishTags(ctx, []string{name}, owner, true) == nil {
+				before[name] = id
+			}
+		}
+
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+		clock.Sleep(ctx, watchEvery)
+	}
 }
 
 // publishTags gives the cluster the names that a build was asked to give. A build may also fail after the engine has given them,

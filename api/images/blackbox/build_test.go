@@ -181,7 +181,9 @@ func TestANameStaysItsBuildersWhileTheBuildIsOpen(t *testing.T) {
 		w.Settle()
 
 		for _, name := range []string{"new:1", "old:1"} {
-			if i := w.LedgerImage(name); i != nil && i.Owner != "bob" {
+			id := h.ImageID(name)
+			isPublic := ledger.See(h.Replica, func(l *ledger.Ledger) bool { return l.IsImagePublic(id) })
+			if i := w.LedgerImage(name); isPublic || i == nil || i.Owner != "bob" {
 				t.Errorf("the cluster has %+v", i)
 			}
 			w.WantWords(h.Build("t="+name, "FROM busybox:latest\nRUN two"), "Successfully tagged")
