@@ -35,8 +35,8 @@ func NewCommit(a *command.App) *cobra.Command {
 			"Without a tag, the image is tagged with the current time. The command fails if\n" +
 			"another image already has the name. As long as the cluster has no IMAGE:latest,\n" +
 			"run, create and submit take IMAGE for your newest such commit.\n\n" +
-			"The image gets the container's variables, but not the values of its secrets. The\n" +
-			"command warns of other variables whose names look like secrets.",
+			"The image gets the container's variables, but not the values of its secrets. It is\n" +
+			"private until you share it with \"ddocker image share\".",
 		Example: "  ddocker commit abc python3_cuda\n" +
 			"  ddocker commit -m 'numpy added' abc python3_cuda:numpy",
 		Args:              syntax.Named(2, 2, 1),

@@ -94,7 +94,7 @@ func newPrune(a *command.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:               "prune [OPTIONS]",
 		Short:             "Remove unused images",
-		Long:              "Remove the images without a name on all hosts. With --all, also remove the images that\nno container on any host uses.",
+		Long:              "Remove your images without a name on all hosts. With --all, also remove those of yours that\nno container on any host uses.",
 		Example:           "  ddocker image prune -a --filter label=KEY=VALUE --filter until=240h",
 		Args:              syntax.Arguments(0, 0),
 		ValidArgsFunction: cobra.NoFileCompletions,
