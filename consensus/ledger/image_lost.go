@@ -107,6 +107,22 @@ func (l *Ledger) reclaim(n *Node, i *Image) {
 			return
 		}
 	}
+
+	// In old logs, a new version lost its owner if the agent died at the end of the build.
+	if earlier := l.findRebuilt(n.Name, i.Name); earlier != nil && !l.replaysBelow(36) {
+		i.Owner, i.Shared = earlier.Owner, earlier.Shared && !earlier.Borrowed
+	}
+}
+
+// findRebuilt returns the image that had a user's name on a host until just now, or nil. With containerd's store, a build
+// deletes the image whose name it takes.
+func (l *Ledger) findRebuilt(host, name string) *LostImage {
+	for at, lost := range slices.Backward(l.lostImages) {
+		if lost.Name == name && lost.Host == host && lost.Unsettled != 0 && !lost.Registry {
+			return &l.lostImages[at]
+		}
+	}
+	return nil
 }
 
 func (l *Ledger) settleLostImages(c *SettleLostImages) Result {

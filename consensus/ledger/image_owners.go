@@ -71,13 +71,21 @@ func (l *Ledger) IsImagePublic(id string) bool {
 func (l *Ledger) hasHostName(id string) bool {
 	for node := range l.holders[id] {
 		for _, name := range l.nodes[node].Holding(id).Names {
-			isClaimed := l.images[name] != nil && l.images[name].ID == ""
-			if exactName(name) && !IsBaseName(name) && !isClaimed && !l.Removing(node, name, id) {
+			if exactName(name) && !IsBaseName(name) && !l.mayBeUsersBuild(node, name) && !l.Removing(node, name, id) {
 				return true
 			}
 		}
 	}
 	return false
+}
+
+// mayBeUsersBuild reports whether an engine's tag may be that of an image which a user is making. The engine tags it before the
+// ledger hears whose it is.
+func (l *Ledger) mayBeUsersBuild(node, name string) bool {
+	if i := l.images[name]; i != nil {
+		return i.ID == "" || i.Owner != "" && !i.Registry
+	}
+	return l.findRebuilt(l.NodeName(node), name) != nil
 }
 
 // ImageContents returns who may read an image, as far as it concerns the user. Of several owners, it names the user.
