@@ -133,6 +133,7 @@ func TestOtherUsersReadADatasetButDoNotChangeIt(t *testing.T) {
 
 		w.As("carol", ledger.Member)
 		h.Want(http.StatusOK, `["rows@1"]`, wire.Del, pathRows+"?id="+first.ID, "")
+		w.Settle() // n1 gets its copy
 		w.Hosts[1].FailAndSettle()
 		h.Want(http.StatusOK, `"down":["n2"]`, wire.Get, protocol.PathDatasets, "")
 		h.Want(http.StatusOK, "second", wire.Get, pathRows+"/archive", "")
