@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"ddocker/api/apitest"
 	"ddocker/api/wire"
@@ -49,6 +50,31 @@ func TestAnAnswerDoesNotApplyToANamesake(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAnAnswerDoesNotApplyToALaterRunWithoutResources(t *testing.T) {
+	apitest.InWorld(t, 1, func(w *apitest.World) {
+		h := w.Hosts[0]
+		h.CreateOutside("byhand")
+		h.Create("nb", apitest.Busybox)
+
+		for _, path := range []string{"/containers/nb", "/containers/byhand"} {
+			do := func(verb string) {
+				time.Sleep(time.Second)
+				h.Want(http.StatusNoContent, "", wire.Post, path+"/"+verb, "")
+			}
+			do("start")
+			stop := approve(w, wire.Post, path+"/stop")
+			do("stop")
+			removal := approve(w, wire.Del, path)
+
+			do("start")
+			h.Want(http.StatusConflict, sinceQuestion, wire.Post, stop, "")
+			h.Want(http.StatusNoContent, "", wire.Post, approve(w, wire.Post, path+"/stop"), "")
+			h.Want(http.StatusConflict, sinceQuestion, wire.Del, removal, "")
+			h.Want(http.StatusNoContent, "", wire.Del, approve(w, wire.Del, path), "")
+		}
+	})
 }
 
 func TestAnAnswerDoesNotApplyToANewVersion(t *testing.T) {

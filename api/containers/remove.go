@@ -20,8 +20,8 @@ import (
 
 func (a *Containers) planRemoval(c *fleet.Call) (plan protocol.Plan, err error) {
 	r := c.Container
+	container := a.DescribeRun(c.Context(), r)
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		container := plans.Run(l, r)
 		plan.Add(plans.Removal(container, r.Placement.BackupRecord())...)
 		if l.HasUncollectedOutput(l.PlacementOf(r.Container)) {
 			plan.Effects[0].Detail += ", and with output that has not been collected"

@@ -6,7 +6,6 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/local"
-	"ddocker/api/plans"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
@@ -59,7 +58,7 @@ func (a *Containers) describeStop(ctx context.Context, r ledger.Record) []protoc
 		return nil
 	}
 
-	container := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) protocol.Effect { return plans.Run(l, r) })
+	container := a.DescribeRun(ctx, r)
 	effects := []protocol.Effect{container.As(change, "")}
 	if isRemoved {
 		effects = append(effects, container.As(protocol.ChangeRemoved, "with files, logs and anonymous volumes, because it has --rm"))

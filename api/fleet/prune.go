@@ -169,32 +169,6 @@ func (a *Fleet) chooseUnused(c *Call, s *PruneScope, one Unused) bool {
 	return false
 }
 
-// AskRuns returns a function that tells a container's runs apart, for its [protocol.Effect.State]. The ledger numbers only the runs
-// for which it has granted something. A host that has failed to answer is not asked again.
-func (a *Fleet) AskRuns(ctx context.Context) func(node, container string) string {
-	isSilent := map[string]bool{}
-	return func(node, container string) string {
-		if isSilent[node] || !a.Hosts.Answers(node) {
-			return "unknown"
-		}
-
-		var in struct {
-			State struct {
-				Running   bool
-				StartedAt string
-			}
-		}
-		if err := a.ReadInspection(ctx, node, container, &in); err != nil {
-			isSilent[node] = !wire.IsEngineError(err)
-			return "unknown"
-		}
-		if in.State.Running { // a restart policy may start it again all the time
-			return "running"
-		}
-		return in.State.StartedAt
-	}
-}
-
 // DeleteFor sends a DELETE with the caller's rights, as a step of a plan. It goes on if the client leaves.
 func (a *Fleet) DeleteFor(c *Call, path string, query url.Values) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context()), stepTimeout)

@@ -12,7 +12,6 @@ import (
 	"ddocker/api/fleet"
 	"ddocker/api/local"
 	"ddocker/api/objects"
-	"ddocker/api/plans"
 	"ddocker/api/status"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
@@ -57,7 +56,7 @@ func (a *Moves) moveContainer(w http.ResponseWriter, c *fleet.Call) error {
 
 // planMoveOffer ties the offer of a move to the container and its run. What the move would copy is in [protocol.MovePlan].
 func (a *Moves) planMoveOffer(c *fleet.Call) (plan protocol.Plan, err error) {
-	a.Cfg.Log.View(func(l *ledger.Ledger) { plan.Add(plans.Run(l, c.Container).As(protocol.ChangeMoved, "")) })
+	plan.Add(a.DescribeRun(c.Context(), c.Container).As(protocol.ChangeMoved, ""))
 	return plan, nil
 }
 

@@ -21,16 +21,11 @@ func Container(l *ledger.Ledger, p *ledger.Placement) protocol.Effect {
 	return e
 }
 
-// Run describes a container for a change that ends it. What was approved for one run, or for a queued container, does not apply
-// to the next run.
-func Run(l *ledger.Ledger, r ledger.Record) protocol.Effect {
-	p := r.Placement
-	if p == nil {
-		return protocol.Effect{Kind: protocol.ItemContainer, ID: r.Container, Name: r.Name, Owner: r.Owner(), Hosts: On(r.Host)}
-	}
-
+// Run describes a container for a change that ends it. What was approved for a queued container, or for one of the runs that
+// the ledger knows of, does not apply to the next run.
+func Run(l *ledger.Ledger, p *ledger.Placement) protocol.Effect {
 	e := Container(l, p)
-	e.State = fmt.Sprintf("%s@%d", p.ID, p.Run)
+	e.State = fmt.Sprintf("%s@%d %d", p.ID, p.Run, p.Woke.UnixNano())
 	if p.Waits() {
 		e.State += " queued"
 	}

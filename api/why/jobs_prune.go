@@ -94,9 +94,7 @@ func (a *Explainer) chooseMembers(s *fleet.PruneScope, view *jobsView, job *prot
 		created: job.Created, removals: map[string]url.Values{},
 	}
 	for _, p := range view.membersOf(job.Name) {
-		member, host := plans.Container(view.ledger, p), view.ledger.NodeName(p.Node)
-		member.State = fmt.Sprint(p.ID, "@", p.Run, " ", p.Woke.UnixNano())
-
+		member, host := plans.Run(view.ledger, p), view.ledger.NodeName(p.Node)
 		switch {
 		case s.Excludes(host):
 		case view.ledger.Node(p.Node) != nil && a.Gone(p.Node):
