@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -32,7 +33,9 @@ func (a *Containers) planRemoval(c *fleet.Call) (plan protocol.Plan, err error) 
 		}
 	})
 
-	if r.Is(ledger.Present) && !a.MayGiveUpOn(c.Context(), r.Node) {
+	// A job may have thousands of members on a host, which is asked only for the first.
+	wasAsked := slices.ContainsFunc(c.Earlier, func(e protocol.Effect) bool { return e.Job != "" && slices.Contains(e.Hosts, r.Host) })
+	if r.Is(ledger.Present) && !wasAsked && !a.MayGiveUpOn(c.Context(), r.Node) {
 		return plan, a.CheckHolder(c.Context(), r.Target)
 	}
 	if !r.Is(ledger.Lost) && a.IsMachineSilent(r.Node) {
