@@ -1,6 +1,7 @@
 package containers
 
 import (
+	"context"
 	"net/http"
 
 	"ddocker/api/fleet"
@@ -70,11 +71,37 @@ func (a *Containers) giveCode(w http.ResponseWriter, c *fleet.Call) error {
 	if t.Placement == nil || image == "" {
 		return wire.Invalid("new code needs a member of a job, and the name of an image")
 	}
+	if err := a.checkRetry(c.Context(), t); err != nil {
+		return err
+	}
 
 	if _, err := a.Decide(c.Context(), ledger.Command{Recode: &ledger.Recode{Placement: t.Placement.ID, Image: image}}); err != nil {
 		return err
 	}
 	w.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
+// checkRetry refuses new code to a member that has ended and could not be queued, so that a refused retry changes nothing.
+func (a *Containers) checkRetry(ctx context.Context, t ledger.Target) error {
+	a.ReadSoon(ctx)
+	p := a.Refresh(t).Placement
+	if !p.Rests() || p.HasQueueEntry() {
+		return nil
+	}
+
+	if err := a.FindRefusal(ctx, ledger.TargetOf(p), ledger.OnQueue); err != nil {
+		return err
+	}
+	refusal := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Refusal {
+		if now := l.Placement(p.ID); now != nil && now.Rests() {
+			return l.CheckJoin(now)
+		}
+		return nil
+	})
+	if refusal != nil {
+		return refusal
+	}
 	return nil
 }
 

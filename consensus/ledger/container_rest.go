@@ -322,6 +322,20 @@ func (l *Ledger) wake(c *Wake) Result {
 	return l.awake(&p, grant)
 }
 
+// CheckJoin returns why a [Wake] would refuse a resting placement a place in the queue, or nil.
+func (l *Ledger) CheckJoin(p *Placement) *Refusal {
+	if refusal := l.CheckDataExists(p); refusal != nil {
+		return refusal
+	}
+	if p.Gang() != nil {
+		return l.checkGangJoin(p)
+	}
+	if _, shortage, fits := l.Regain(p); !fits && !l.CouldWake(p) && !p.WasResized() {
+		return l.cannotWake(p, shortage)
+	}
+	return l.checkCouldWait(p, p.Node, p.Last)
+}
+
 // cannotWake returns the refusal of a start for which the container's host lacks something.
 func (l *Ledger) cannotWake(p *Placement, shortage sched.Shortage) *Refusal {
 	r := Refuse(Full, Sentencef("container %s cannot start on host %s, which has its files: it needs %s, and %s",

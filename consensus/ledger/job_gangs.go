@@ -287,15 +287,13 @@ func (l *Ledger) setOutcome(job string, outcome *Outcome) {
 
 // wakeGang puts a gang in the queue. No member gets a place by itself.
 func (l *Ledger) wakeGang(p *Placement, c *Wake) Result {
-	members := l.Peers(p)
-	switch missing := MissingRank(members); {
-	case !c.Wait:
+	if !c.Wait {
 		return Result{Refusal: &Refusal{Code: Full, Prospect: Later, Message: "container " + p.Name + " starts only with the other members of job " + p.Job.Name}}
-	case HasRound(members):
-		return refuse(Conflict, `container %s starts only with the other members of job %s, and some still run: see "ddocker jobs %[2]s"`, p.Name, p.Job.Name)
-	case missing >= 0:
-		return refuse(Conflict, `job %s is missing its member of rank %d: repeat "ddocker submit" with --name %[1]s to add it`, p.Job.Name, missing)
 	}
+	if refusal := l.checkGangJoin(p); refusal != nil {
+		return Result{Refusal: refusal}
+	}
+
 	l.changeGang(p.Job.Name, func(p *Placement, _ *Gang) {
 		p.Why, p.Stopped, p.Start, p.Preemption = "", false, "", nil
 		p.Job.beginAgain()
@@ -304,6 +302,18 @@ func (l *Ledger) wakeGang(p *Placement, c *Wake) Result {
 	l.enqueueGang(p.Job.Name, QueueEntry{Since: l.at.UTC(), Rank: l.at.UTC()})
 	l.changeMember(p.ID, func(p *Placement, _ *Gang) { p.Start = c.Start })
 	return Result{Placement: l.Placement(p.ID)}
+}
+
+// checkGangJoin refuses a place in the queue to a gang unless all its members exist and rest.
+func (l *Ledger) checkGangJoin(p *Placement) *Refusal {
+	members := l.Peers(p)
+	switch missing := MissingRank(members); {
+	case HasRound(members):
+		return refuse(Conflict, `container %s starts only with the other members of job %s, and some still run: see "ddocker jobs %[2]s"`, p.Name, p.Job.Name).Refusal
+	case missing >= 0:
+		return refuse(Conflict, `job %s is missing its member of rank %d: repeat "ddocker submit" with --name %[1]s to add it`, p.Job.Name, missing).Refusal
+	}
+	return nil
 }
 
 // enqueueGang gives a queue entry to all members, which must rest.

@@ -237,3 +237,23 @@ func TestEverydayWorkListsNoImages(t *testing.T) {
 		}
 	})
 }
+
+func TestAMemberThatCannotBeQueuedGetsNoNewCode(t *testing.T) {
+	withBase(t, func(w *apitest.World) {
+		h := w.Hosts[1]
+		h.AddDataset("set", "bob", map[string]string{"f": "1"})
+		w.As("bob", ledger.Member)
+		old, fixed := addCode(w, h, "base:1", "old"), addCode(w, h, "base:1", "fixed")
+		h.Create("fit", fmt.Sprintf(`{"Image":%q,"Labels":{%q:"fit",%q:"set:/data"}}`, old, protocol.LabelJob, protocol.LabelData))
+		h.Want(http.StatusNoContent, "", wire.Post, "/containers/fit/stop", "")
+		time.Sleep(time.Minute)
+		h.Want(http.StatusOK, "", wire.Del, protocol.FillPath(protocol.PathDataset, "set")+"?force=1", "")
+		w.Settle()
+
+		refusal := h.Want(http.StatusConflict, "", wire.Post, protocol.FillPath(protocol.PathQueueJoin, "fit"), "")
+		h.Want(http.StatusConflict, refusal.Body, wire.Post, protocol.FillPath(protocol.PathQueueCode, "fit")+"?image="+fixed, "")
+		if code := w.Placement("fit").Code(); code != nil {
+			t.Errorf("it has got the code %s", code.Image)
+		}
+	})
+}
