@@ -63,6 +63,7 @@ func TestAQuestionThatIsAnsweredWithNoIsNoFailure(t *testing.T) {
 	g := clitest.NewAgent(t)
 	g.Answers("POST "+protocol.PathPlan, http.StatusOK, `{"Effects":[{"Change":"removed","Kind":"volume","Name":"v"}]}`)
 	g.Runs(t, "n\n", "volume", "prune").Wants(t, 0, "", "[y/N] ")
+	g.Runs(t, "", "volume", "prune").Wants(t, 0, "", "give --yes") // as docker's own
 	if changes := g.Changes(); len(changes) > 0 {
 		t.Errorf("it did %q", changes)
 	}

@@ -73,8 +73,9 @@ func ExtendPrune(a *command.App, docker *dockercommand.DockerCli, c *cobra.Comma
 			return listPruned(a, preview.Listing, plan)
 		}
 		isApproved, err := preview.ApprovePrune(c.Context(), a, plan)
-		if isDockers { // docker's own commands take the end of the input for a no
-			err = c.Context().Err()
+		if isDockers && err != nil && c.Context().Err() == nil { // docker's own commands take the lack of an answer for a no, and succeed
+			a.Warn(err.Error())
+			return nil
 		}
 		if !isApproved {
 			return err
