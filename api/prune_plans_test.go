@@ -139,6 +139,27 @@ func TestAnAdministratorPrunesWhatHasNoOwnerOnlyForAllUsers(t *testing.T) {
 	})
 }
 
+func TestAnAdministratorPrunesAStudentsHomeOnlyForAllUsers(t *testing.T) {
+	apitest.InWorld(t, 1, func(w *apitest.World) {
+		h := w.Hosts[0]
+		h.Create("own", `{"Image":"busybox","HostConfig":{"Binds":["own:/d"]}}`)
+		for _, name := range []string{"ann", "kim"} {
+			h.Create(name, fmt.Sprintf(`{"Image":"busybox","Labels":{"ddocker.account":%q},"HostConfig":{"Binds":["home-%[1]s:/d"]}}`, name))
+		}
+		h.Want(http.StatusNoContent, "", wire.Del, "/containers/ann", "") // she has logged out
+		w.Settle()
+
+		for _, route := range []string{"/containers/prune", "/volumes/prune" + allVolumes} {
+			h.Want(http.StatusOK, "", wire.Post, route, "")
+			w.Settle()
+		}
+		apitest.WantList(t, "containers", h.ContainerNames(), "kim")
+		apitest.WantList(t, "volumes", h.Volumes(), "home-ann", "home-kim")
+
+		h.Want(http.StatusOK, "home-ann", wire.Post, apitest.OfAllUsers("/volumes/prune", "all=1"), "")
+	})
+}
+
 func TestOnlyJobsPruneTakesMembers(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
 		w.As("bob", ledger.Member)
