@@ -57,10 +57,11 @@ func (a *agent) watchLogins(ctx context.Context) {
 				}
 				watched[k.Hash] = w
 
-				// Other hosts look only once while the login's own runs, to spare the directory service.
+				// While the login's own host runs, the others ask a directory service only once, to spare it.
 				host := ledger.See(a.Log, func(l *ledger.Ledger) *ledger.Node { return l.NodeNamed(k.Host) })
 				isOthers := k.Host != a.Cfg.Name && host != nil && a.Alive(host.Node)
-				if isOthers && !w.examined.IsZero() {
+				isInFiles := w.account.IsLocal || w.account.IsLocalMember
+				if isOthers && !isInFiles && !w.examined.IsZero() {
 					w.lost, w.orphaned = time.Time{}, time.Time{}
 					continue
 				}
@@ -71,14 +72,15 @@ func (a *agent) watchLogins(ctx context.Context) {
 				if inquiry == nil {
 					inquiry = a.accounts.Inquire(a.Cfg.Socket)
 				}
-				a.examineLogin(ctx, inquiry, u.Name, k, w, host == nil)
+				a.examineLogin(ctx, inquiry, u.Name, k, w, isOthers, host == nil)
 			}
 		}
 	}
 }
 
 // examineLogin looks up the account of a login, and proposes what follows. A proposal that fails is made again next time.
-func (a *agent) examineLogin(ctx context.Context, inquiry *accounts.Inquiry, user string, k ledger.Login, w *watchedLogin, isOrphan bool) {
+// IsOthers says that another host vouches for the login, and runs.
+func (a *agent) examineLogin(ctx context.Context, inquiry *accounts.Inquiry, user string, k ledger.Login, w *watchedLogin, isOthers, isOrphan bool) {
 	isOwn := k.Host == a.Cfg.Name
 	if isOwn {
 		w.account = cmp.Or(k.Account, w.account)
@@ -102,6 +104,9 @@ func (a *agent) examineLogin(ctx context.Context, inquiry *accounts.Inquiry, use
 		if isOrphan || isOwn && found.Account != k.Account {
 			a.changeLogin(ctx, user, ledger.ChangeLogin{Hash: k.Hash, From: k.Host, Host: a.Cfg.Name, Account: found.Account})
 		}
+	case isLost && time.Since(w.lost) >= patience && isOthers:
+		// Only this host has closed the account, which must not end the login at the other's next reboot.
+		w.account = ledger.LoginAccount{}
 	case isLost && time.Since(w.lost) >= patience:
 		a.changeLogin(ctx, user, ledger.ChangeLogin{Hash: k.Hash, From: k.Host, Host: a.Cfg.Name, Loss: found.Loss})
 	case isOrphan && time.Since(w.orphaned) >= orphanTime:

@@ -201,3 +201,20 @@ func TestOtherHostsWatchTheLoginsOfOneThatIsDownOrGone(t *testing.T) {
 		l.after(time.Minute, mira, "has another user ID now")
 	})
 }
+
+func TestALoginOutlastsAnAccountThatOnlyAnotherHostHasClosed(t *testing.T) {
+	withLaptops(t, func(t *testing.T, l *laptops) {
+		own := new(laptops)
+		own.accounts.Store("lea", "1")
+		l.hosts[1].stop()
+		l.hosts[1].start(func(c *link.Config) { c.Directory = &accounts.Directory{ByID: own.find, ByName: own.find, Etc: own} })
+		l.whole()
+
+		lea := l.logIn(1)
+		l.after(2*loginsPause, lea, "<nil>")
+		own.accounts.Clear()
+		l.after(time.Minute, lea, "<nil>")
+		l.hosts[2].stop()
+		l.after(2*time.Minute, lea, "<nil>")
+	})
+}
