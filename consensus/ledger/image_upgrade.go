@@ -33,15 +33,20 @@ func (l *Ledger) closeImages() {
 	}
 
 	for id, names := range l.named {
+		if slices.ContainsFunc(names, func(name string) bool { return l.images[name].Registry && isOfficial(name) }) {
+			l.markPublic(id)
+		}
+		// It needs no sharing, which would pass unnoticed to the next image that its owner gives one of these names.
+		if l.IsImagePublic(id) {
+			continue
+		}
+
 		l.markBorrowed(id)
 		isUsed := staysOpen(id, l.ImageOwners(id))
 		for _, name := range names {
 			i := *l.images[name]
 			i.Shared = i.Shared || isUsed && i.Owner != "" && !i.Borrowed
 			l.images[name] = &i
-			if i.Registry && isOfficial(name) {
-				l.markPublic(id)
-			}
 		}
 	}
 
@@ -52,7 +57,7 @@ func (l *Ledger) closeImages() {
 		if now := l.images[lost.Name]; now != nil && now.ID == lost.ID {
 			i.Shared, i.Borrowed = now.Shared, now.Borrowed
 		} else {
-			i.Shared = lost.Shared || staysOpen(lost.ID, []string{lost.Owner})
+			i.Shared = lost.Shared || !i.Public && staysOpen(lost.ID, []string{lost.Owner})
 		}
 	}
 
@@ -75,10 +80,9 @@ func (l *Ledger) markBorrowed(id string) {
 		}
 	}
 
-	isPublic := l.IsImagePublic(id)
 	for _, name := range l.named[id] {
 		i := *l.images[name]
-		i.Borrowed = i.Owner != "" && !makers[i.Owner] && !isPublic
+		i.Borrowed = i.Owner != "" && !makers[i.Owner]
 		l.images[name] = &i
 	}
 }

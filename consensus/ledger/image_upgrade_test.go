@@ -58,6 +58,20 @@ func TestAnUpgradeClosesTheImagesThatNoColleagueUses(t *testing.T) {
 	}
 }
 
+func TestAnUpgradeSharesNoNameOfAPublicImage(t *testing.T) {
+	l := twoHosts(t)
+	l.level = 35
+	must(t, l, Command{NameImage: &NameImage{Image: Image{Name: "ubuntu:24.04", ID: "sha256:01", Owner: "alice", Node: "n1", Registry: true}}})
+	must(t, l, Command{NameImage: &NameImage{Image: Image{Name: "env:1", ID: "sha256:01", Owner: "alice"}}})
+	l.lost = []LostEntry{{Placement: Placement{ID: "a", Owner: "bob", ImageID: "sha256:01"}}}
+	l.RaiseInMemory(time.Time{})
+
+	must(t, l, Command{NameImage: &NameImage{Image: Image{Name: "env:1", ID: "sha256:02", Owner: "alice", Node: "n1"}, Was: "sha256:01"}})
+	if readsImage(l, "bob", "env:1") || !readsImage(l, "bob", "ubuntu:24.04") {
+		t.Errorf("the names are %+v and %+v", l.Image("env:1"), l.Image("ubuntu:24.04"))
+	}
+}
+
 func TestANameThatANodeKeepsDoesNotOpenItsImage(t *testing.T) {
 	l := twoHosts(t)
 	l.RaiseInMemory(time.Time{})
