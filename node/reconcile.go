@@ -159,8 +159,11 @@ func (n *Node) Reconcile(ctx context.Context) error {
 	if err := n.GPUs.Register(ctx, gpus); err != nil {
 		return err
 	}
-	if err := n.Objects.SettleLostImages(ctx, storage); err != nil {
-		return err
+	// A build may have replaced such an image, and its name takes the sharing from the record of the loss.
+	if !n.Images.IsBuilding() {
+		if err := n.Objects.SettleLostImages(ctx, storage); err != nil {
+			return err
+		}
 	}
 	if err := n.Objects.SettleObjects(ctx); err != nil {
 		return err

@@ -44,8 +44,21 @@ func (l *Ledger) sharesNewName(c *NameImage, old *Image) bool {
 		return l.RoleOf(c.Image.Owner) == Admin // a new version of an image that the hosts had for everybody
 	case c.Claim != "" && !c.Image.Registry: // the claim is gone, and may have been private
 		return false
+	case old == nil && !l.replaysBelow(36): // in old logs, the default decided
+		return l.wasSharedBeforeRebuild(&c.Image)
 	}
 	return l.sharesByDefault(c.Image.Owner)
+}
+
+// wasSharedBeforeRebuild reports whether the owner had shared a name that its node has just lost. With containerd's store, a build
+// deletes the image that had its name, and the node may report that first. It settles no loss while it builds.
+func (l *Ledger) wasSharedBeforeRebuild(i *Image) bool {
+	for _, lost := range slices.Backward(l.lostImages) {
+		if lost.Name == i.Name {
+			return lost.Unsettled != 0 && lost.Host == l.NodeName(i.Node) && lost.Owner == i.Owner && lost.Shared && !lost.Borrowed
+		}
+	}
+	return false
 }
 
 // weighTag decides what a name gives its owner that is new for an image of the cluster. Reading an image does not make it one's own.
@@ -105,7 +118,9 @@ func (l *Ledger) shareImage(c *ShareImage) Result {
 	// A copy that returns with its host must not bring back the old value.
 	l.lostImages = slices.Clone(l.lostImages)
 	for at, lost := range l.lostImages {
-		if lost.ID == c.ID && slices.Contains(c.Names, lost.Name) {
+		// In old logs, an earlier version of the name stayed shared.
+		isMeant := lost.ID == c.ID || !c.Shared && !l.replaysBelow(36)
+		if isMeant && slices.Contains(c.Names, lost.Name) {
 			l.lostImages[at].Shared = c.Shared
 		}
 	}
