@@ -23,14 +23,50 @@ func (a *Images) checkSource(c *fleet.Call, ref string) error {
 		return nil // the builder reports it
 	}
 
+	// Many users may need one base at the same time. Each builder then asks the registry, with its own user's login.
+	if name, _ := ledger.ImageName(ref); a.isYetToCome(name) {
+		return nil
+	}
+
 	err := a.CheckImage(c, ref)
 	if name, _, hasDigest := strings.Cut(ref, "@"); hasDigest && err == nil && strings.LastIndex(name, ":") > strings.LastIndex(name, "/") {
-		err = a.CheckImage(c, name)
+		return a.checkSource(c, name)
 	}
 	if wire.IsUnknown(err) { // the builder would not pull it, because its engine has the name
 		return wire.Forbidden(`image %[1]s is none that you can use: if a registry has it, run "docker pull %[1]s" first`, ref)
 	}
 	return err
+}
+
+// isYetToCome reports whether a name is claimed, and no engine has reported it.
+func (a *Images) isYetToCome(name string) bool {
+	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool {
+		i := l.Image(name)
+		return i != nil && i.ID == "" && !slices.ContainsFunc(l.Nodes(), func(n *ledger.Node) bool { return hasTag(n, name) })
+	})
+}
+
+func hasTag(n *ledger.Node, name string) bool {
+	return n != nil && slices.ContainsFunc(n.Observed.Images, func(h ledger.Holding) bool { return slices.Contains(h.Names, name) })
+}
+
+// listHiddenNames returns the cluster's names of the images that the caller may not read, sorted. It leaves out those for which this
+// node's BuildKit would ask a registry, where the caller's own login counts: claims, and pulled images, that its engine lacks.
+func (a *Images) listHiddenNames(c *fleet.Call) (names []string) {
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, i := range l.Images() {
+			contents := ledger.Contents{Owner: i.Owner}
+			if i.ID != "" {
+				contents = l.ImageContents(i.ID, c.Caller.Name)
+			}
+
+			mayBePulled := i.ID == "" || i.Registry
+			if !c.Caller.Reads(contents) && (!mayBePulled || hasTag(l.Node(a.Cfg.Self), i.Name)) {
+				names = append(names, i.Name)
+			}
+		}
+	})
+	return names
 }
 
 // listHiddenHoldings returns the images of a node that the caller may not read.
@@ -51,7 +87,7 @@ func (a *Images) listHiddenHoldings(c *fleet.Call, node string) (hidden []ledger
 // spelling. Containerd's store keeps images without a name as moby-dangling.
 func (a *Images) matchHiddenImages(c *fleet.Call) string {
 	hidden := []string{`moby-dangling`}
-	for _, name := range a.listUnreadableNames(c) {
+	for _, name := range a.listHiddenNames(c) {
 		if repo, isLatest := strings.CutSuffix(name, ":latest"); isLatest {
 			hidden = append(hidden, regexp.QuoteMeta(repo)+"$")
 		}

@@ -148,6 +148,7 @@ func (k *buildKitCall) denyHiddenImages() error {
 		return nil
 	}
 
+	k.findPublicPulls(k.c)
 	selector := rpc.Message{}.WithText(selectorText, k.matchHiddenImages(k.c)).WithCount(selectorType, selectsByPattern)
 	rule := rpc.Message{}.WithCount(ruleAction, actionDeny).WithList(ruleSelector, selector)
 	policy := k.request.Part(solvePolicy)
@@ -173,9 +174,14 @@ func (k *buildKitCall) explainDenial(err error) error {
 		return nil
 	}
 	if denied := deniedSource.FindStringSubmatch(err.Error()); denied != nil {
-		return cmp.Or(k.checkSource(k.c, denied[1]), err)
+		return k.refuseSource(denied[1])
 	}
 	return err
+}
+
+// refuseSource returns the refusal of a source that counted as hidden. The closer look may find that it needs no login.
+func (k *buildKitCall) refuseSource(ref string) error {
+	return cmp.Or(k.checkSource(k.c, ref), wire.Forbidden("image %s counted as another user's private image when this build began: build again", ref))
 }
 
 // solvePart serves a call of the gateway, which takes steps or lets a frontend make them. The client gets their result only if
@@ -251,7 +257,7 @@ func (k *buildKitCall) checkIdentifiers(sources ...string) error {
 
 	for _, source := range sources {
 		if _, ref, _ := strings.Cut(source, "://"); hidden.MatchString(source) {
-			return cmp.Or(k.checkSource(k.c, ref), wire.Forbidden("image %s is another user's, and private", ref))
+			return k.refuseSource(ref)
 		}
 	}
 	return nil

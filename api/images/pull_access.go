@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	named "github.com/distribution/reference"
@@ -95,8 +96,7 @@ func (a *Images) refusePrivate(c *fleet.Call, ref string, found ledger.FoundImag
 
 	sources := a.listSources(c.Context(), ref, found)
 	if _, isAsked := a.PullHints.Get("login " + found.ID); !isAsked && len(sources) > 0 {
-		isOpen := func(source string) bool { return a.isOffered(c.Context(), source, "") }
-		if slices.ContainsFunc(sources, isOpen) && a.markPublic(c.Context(), found.ID) {
+		if a.openIfPublic(c.Context(), found.ID, sources) {
 			return nil
 		}
 		a.PullHints.Put("login "+found.ID, "", loginHintLife)
@@ -107,6 +107,34 @@ func (a *Images) refusePrivate(c *fleet.Call, ref string, found ledger.FoundImag
 		return refusal
 	}
 	return ledger.Refuse(ledger.Unknown, ledger.Sentencef("%s: pull it with your own login (%s)", ledger.NoImage(ref).Message, wire.SentenceOf(refusal)))
+}
+
+// surveyLife is how long [Images.findPublicPulls] remembers that it has asked about an image.
+const surveyLife = 24 * time.Hour
+
+// findPublicPulls asks the registries about this node's pulled images that the caller may not read. The ledger does not know whether
+// pulls from before level 36 needed a login, and BuildKit gets its policy before a build names its bases.
+func (a *Images) findPublicPulls(c *fleet.Call) {
+	var asking sync.WaitGroup
+	for _, h := range a.listHiddenHoldings(c, a.Cfg.Self) {
+		sources := a.listPulledNames(h.ID)
+		if _, isAsked := a.PullHints.Get("survey " + h.ID); isAsked || len(sources) == 0 {
+			continue
+		}
+
+		asking.Go(func() {
+			if !a.openIfPublic(c.Context(), h.ID, sources) && c.Context().Err() == nil {
+				a.PullHints.Put("survey "+h.ID, "", surveyLife)
+			}
+		})
+	}
+	asking.Wait()
+}
+
+// openIfPublic reports whether a registry gives an image without a login, and the ledger has recorded that.
+func (a *Images) openIfPublic(ctx context.Context, id string, sources []string) bool {
+	isOpen := func(source string) bool { return a.isOffered(ctx, source, "") }
+	return slices.ContainsFunc(sources[:min(len(sources), maxSources)], isOpen) && a.markPublic(ctx, id)
 }
 
 // maxSources is how many names of one image are looked up in registries.
@@ -124,12 +152,12 @@ func (a *Images) listSources(ctx context.Context, ref string, found ledger.Found
 		}
 	}
 
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		for _, name := range l.ImageNames(found.ID) {
-			if l.Image(name).Registry && name != found.Name && len(sources) < maxSources {
-				sources = append(sources, name)
-			}
-		}
+	return append(sources, slices.DeleteFunc(a.listPulledNames(found.ID), func(name string) bool { return name == found.Name })...)
+}
+
+// listPulledNames returns the names of an image that the ledger knows to be a registry's.
+func (a *Images) listPulledNames(id string) []string {
+	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []string {
+		return slices.DeleteFunc(slices.Clone(l.ImageNames(id)), func(name string) bool { return !l.Image(name).Registry })
 	})
-	return sources
 }

@@ -114,22 +114,6 @@ func adviseSharing(l *ledger.Ledger, ref, owner string) string {
 	return ""
 }
 
-// listUnreadableNames returns the cluster's names of the images that the caller may not read, sorted.
-func (a *Images) listUnreadableNames(c *fleet.Call) (names []string) {
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		for _, i := range l.Images() {
-			contents := ledger.Contents{Owner: i.Owner}
-			if i.ID != "" {
-				contents = l.ImageContents(i.ID, c.Caller.Name)
-			}
-			if !c.Caller.Reads(contents) {
-				names = append(names, i.Name)
-			}
-		}
-	})
-	return names
-}
-
 // recordImage makes a user an owner of an image on a node, which has got no name. Ref is its ID there, or in the cluster.
 func (a *Images) recordImage(ctx context.Context, node, ref, user string) error {
 	return a.record(ctx, node, ref, ledger.RecordImage{User: user})

@@ -196,6 +196,82 @@ func TestNoBuildReadsAPrivateImage(t *testing.T) {
 	})
 }
 
+// isDenied reports whether the policy of a build of the present caller's on the host denies an image.
+func isDenied(t *testing.T, h *apitest.Host, ref string) bool {
+	t.Helper()
+	reached := echoBuildKit(h)
+	_, err := h.AskBuildKit(h.OverUpgrade(), apitest.Solve, apitest.SolveRequest(""))
+	require.NoError(t, err)
+	return regexp.MustCompile(reached.Part(12).Part(2).Part(2).Text(1)).MatchString("docker-image://docker.io/" + ref)
+}
+
+func TestARegistryDecidesWhoBuildsOnAPulledImage(t *testing.T) {
+	for _, needsLogin := range []bool{false, true} {
+		apitest.InWorld(t, 2, func(w *apitest.World) {
+			w.Registry.RequireAuth(login)
+			w.Registry.Publish("firm/tool:1")
+			w.As("carol", ledger.Member)
+			w.Hosts[0].Pull("firm/tool:1", login)
+			w.Settle()
+			if !needsLogin {
+				w.Registry.RequireAuth("") // the ledger knows as little as of a pull before the upgrade
+			}
+
+			w.As("bob", ledger.Member)
+			if isDenied(t, w.Hosts[1], "firm/tool:1") {
+				t.Error("a host without the image may not ask the registry for it")
+			}
+			if got := isDenied(t, w.Hosts[0], "firm/tool:1"); got != needsLogin {
+				t.Errorf("needs a login: %v, denied: %v", needsLogin, got)
+			}
+		})
+	}
+}
+
+func TestAColleaguesClaimHidesABaseOnlyWhenTheEngineHasIt(t *testing.T) {
+	inBuilds(t, func(w *apitest.World, h *apitest.Host) {
+		w.As("carol", ledger.Member)
+		h.OpenBuild("lab/base:1") // claims the name, as a pull does
+
+		w.As("bob", ledger.Member)
+		if said := h.Build("", "FROM lab/base:1"); strings.HasPrefix(said, "403 ") || isDenied(t, h, "lab/base:1") {
+			t.Errorf("he may not ask the registry: %s", said)
+		}
+
+		h.Twin.AddLayered("lab/base:1", []byte("hers"))
+		w.Settle()
+		if said := h.Build("", "FROM lab/base:1"); !strings.HasPrefix(said, "403 ") || !isDenied(t, h, "lab/base:1") {
+			t.Errorf("he builds on her image: %s", said)
+		}
+	})
+}
+
+func TestSharingOutlastsABuildThatDeletesTheEarlierImage(t *testing.T) {
+	for _, isShared := range []bool{true, false} {
+		inBuilds(t, func(w *apitest.World, h *apitest.Host) {
+			w.As("carol", ledger.Member)
+			w.ShareImage("hers:1")
+			end := h.OpenBuild("hers:1")
+			if !isShared {
+				h.Want(http.StatusOK, "", wire.Del, "/ddocker/images/hers:1/share", "")
+			}
+
+			_, err := h.Docker.RemoveImage(w.Context(), "hers:1", true) // as containerd's store does
+			require.NoError(t, err)
+			w.Settle()
+			if i := w.LedgerImage("hers:1"); i != nil {
+				t.Fatalf("the ledger still has %+v", i)
+			}
+			h.Twin.AddLayered("hers:1", []byte("newer"))
+			require.NoError(t, end(h.ImageID("hers:1")))
+			w.Settle()
+			if i := w.ImageNamed("hers:1"); i.Owner != "carol" || i.Shared != isShared {
+				t.Errorf("shared: %v, but the cluster has %+v", isShared, i)
+			}
+		})
+	}
+}
+
 func TestUsersSeeAndPruneOnlyTheirOwnRecords(t *testing.T) {
 	inBuilds(t, func(w *apitest.World, h *apitest.Host) {
 		var events, entries []rpc.Message
