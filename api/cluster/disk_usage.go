@@ -147,11 +147,6 @@ func (a *Cluster) addUsage(c *fleet.Call, all *usage, on fleet.Host, told *hostU
 			all.volumes = append(all.volumes, r)
 		}
 	}
-	if !a.Who(c).Admin() {
-		for _, r := range told.BuildCache {
-			r["Description"] = wire.Raw("") // it has the command of somebody's step
-		}
-	}
 	if !a.OnlyOwn(c) { // the build cache has no owners
 		all.builds = append(all.builds, told.BuildCache...)
 	}

@@ -107,13 +107,10 @@ func (a *Fleet) May(c *Call, how Right, t *Thing) error {
 	return wire.Forbid(ledger.Sentencef("%s belongs to %s: only %s and admins may do that", t.Name, owner, owner))
 }
 
-// checkReader returns an error if the caller may not read the thing. An image with several names has several owners, and
-// each of them reads it.
+// checkReader returns an error if the caller may not read the thing, which has one owner at most.
 func (t *Thing) checkReader(who Caller) error {
 	contents := ledger.Contents{Shared: t.Shared}
-	if slices.Contains(t.Owners, who.Name) {
-		contents.Owner = who.Name
-	} else if len(t.Owners) > 0 {
+	if len(t.Owners) > 0 {
 		contents.Owner = t.Owners[0]
 	}
 
