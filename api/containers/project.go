@@ -23,7 +23,7 @@ func (r *orderReader) checkProject() error {
 		if owner == "" || owner == c.Caller.Name || !strings.HasPrefix(name, project+"_") {
 			return nil
 		}
-		return wire.Forbid(ledger.Sentencef("%s %s belongs to %s: %s", kind, name, ledger.NameUser(owner), adviceProjectName))
+		return wire.Forbidden("%s %s belongs to %s: %s", kind, name, owner, adviceProjectName)
 	}
 	for _, name := range r.spec.Networks() {
 		if err := check(ledger.Network, name, name); err != nil {
