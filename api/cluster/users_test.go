@@ -61,6 +61,7 @@ func TestAnotherUserTouchesNothing(t *testing.T) {
 		apitest.InWorld(t, 2, func(w *apitest.World) {
 			w.SetVisibility(visibility)
 			session, _ := w.CreateSecrets()
+			w.Hosts[0].Create("fit", `{"Image":"busybox","Labels":{"ddocker.job":"fit"}}`)
 			w.Hosts[1].AddDataset("diary", "carol", map[string]string{"monday": "rain"})
 			w.As("bob", ledger.Member)
 			for _, row := range apitest.Idle(t).Table {
@@ -70,6 +71,9 @@ func TestAnotherUserTouchesNothing(t *testing.T) {
 					continue
 				}
 				path, want := askedAs(&row, session), http.StatusForbidden
+				if row.Path == protocol.PathJobShare {
+					path = protocol.FillPath(row.Path, "fit")
+				}
 				if visibility == "own" && row.May != fleet.Admins {
 					want = http.StatusNotFound
 				}
