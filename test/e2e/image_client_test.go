@@ -28,8 +28,13 @@ type apiUser struct {
 
 // addUser adds a user to the cluster.
 func addUser(t *testing.T, l *lab.Lab, name string) *apiUser {
+	return logIn(t, name, []byte(l.Host(1).DDocker(t, "user", "add", name)))
+}
+
+// logIn returns the user of a login file.
+func logIn(t *testing.T, name string, login []byte) *apiUser {
 	files := map[string][]byte{}
-	for file, content := range readArchive(t, []byte(l.Host(1).DDocker(t, "user", "add", name))) {
+	for file, content := range readArchive(t, login) {
 		files[path.Base(file)] = content
 	}
 	cert, err := tls.X509KeyPair(files["cert.pem"], files["key.pem"])
