@@ -115,10 +115,10 @@ func (l *Ledger) reclaim(n *Node, i *Image) {
 }
 
 // findRebuilt returns the image that had a user's name on a host until just now, or nil. With containerd's store, a build
-// deletes the image whose name it takes.
+// deletes the image whose name it takes. The node settles no loss while it builds.
 func (l *Ledger) findRebuilt(host, name string) *LostImage {
 	for at, lost := range slices.Backward(l.lostImages) {
-		if lost.Name == name && lost.Host == host && lost.Unsettled != 0 && !lost.Registry {
+		if lost.Name == name && lost.Host == host && lost.Unsettled != 0 && !lost.Public {
 			return &l.lostImages[at]
 		}
 	}

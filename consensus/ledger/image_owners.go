@@ -83,7 +83,7 @@ func (l *Ledger) hasHostName(id string) bool {
 // ledger hears whose it is.
 func (l *Ledger) mayBeUsersBuild(node, name string) bool {
 	if i := l.images[name]; i != nil {
-		return i.ID == "" || i.Owner != "" && !i.Registry
+		return i.ID == "" || i.Owner != "" && !l.imageRecords[i.ID].Public
 	}
 	return l.findRebuilt(l.NodeName(node), name) != nil
 }

@@ -10,7 +10,7 @@ func TestANewVersionIsPrivateBeforeItsBuildHasEnded(t *testing.T) {
 	} {
 		l := twoHosts(t)
 		l.level = Version
-		must(t, l, Command{NameImage: &NameImage{Image: Image{Name: "app:1", ID: "sha256:01", Owner: "alice", Node: "n1"}}})
+		must(t, l, Command{NameImage: &NameImage{Image: Image{Name: "app:1", ID: "sha256:01", Owner: "alice", Node: "n1", Registry: true}}}) // it was pushed
 		wantPrivate := func(when string) {
 			if l.ImageContents(rebuilt.ID, "bob").IsReadBy("bob", Member) {
 				t.Errorf("with %s, bob reads the new version %s", store, when)

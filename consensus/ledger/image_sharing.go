@@ -45,20 +45,10 @@ func (l *Ledger) sharesNewName(c *NameImage, old *Image) bool {
 	case c.Claim != "" && !c.Image.Registry: // the claim is gone, and may have been private
 		return false
 	case old == nil && !l.replaysBelow(36): // in old logs, the default decided
-		return l.wasSharedBeforeRebuild(&c.Image)
+		earlier := l.findRebuilt(l.NodeName(c.Image.Node), c.Image.Name)
+		return earlier != nil && earlier.Owner == c.Image.Owner && earlier.Shared && !earlier.Borrowed
 	}
 	return l.sharesByDefault(c.Image.Owner)
-}
-
-// wasSharedBeforeRebuild reports whether the owner had shared a name that its node has just lost. With containerd's store, a build
-// deletes the image that had its name, and the node may report that first. It settles no loss while it builds.
-func (l *Ledger) wasSharedBeforeRebuild(i *Image) bool {
-	for _, lost := range slices.Backward(l.lostImages) {
-		if lost.Name == i.Name {
-			return lost.Unsettled != 0 && lost.Host == l.NodeName(i.Node) && lost.Owner == i.Owner && lost.Shared && !lost.Borrowed
-		}
-	}
-	return false
 }
 
 // weighTag decides what a name gives its owner that is new for an image of the cluster. Reading an image does not make it one's own.
