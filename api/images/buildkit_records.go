@@ -93,14 +93,10 @@ func (k *buildKitCall) readAttachment() error {
 	return k.pass(k.reply.Send)
 }
 
-// ownsEntry reports whether an entry of the cache was made while only the caller was building. Those of a host's own Docker are an
-// administrator's.
+// ownsEntry reports whether an entry of the cache was made while only the caller was building.
 func (k *buildKitCall) ownsEntry(built local.Built, entry rpc.Message) bool {
 	created := entry.Part(usageCreated)
 	users := built.FindBuilders(time.Unix(int64(created.Count(timeSeconds)), int64(created.Count(timeNanoseconds))))
-	if len(users) == 0 {
-		return k.Who(k.c).Admin()
-	}
 	return slices.Equal(users, []string{k.Who(k.c).Name})
 }
 

@@ -324,8 +324,9 @@ func TestUsersSeeAndPruneOnlyTheirOwnRecords(t *testing.T) {
 		}
 
 		w.As("alice", ledger.Admin)
+		entries = append(entries, rpc.Message{}.WithText(1, "of-the-host"))
 		if answer := ask(control+"Prune", nil); len(answer) > 0 {
-			t.Errorf("an administrator's prune takes the users' entries: %q", last)
+			t.Errorf("an administrator's prune takes others' entries: %q", last)
 		}
 	})
 }
