@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 
+	"github.com/containerd/errdefs"
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
@@ -90,13 +91,18 @@ func GuardStop(a *command.App, c *cobra.Command, verb string) *cobra.Command {
 		if !verdict.IsApproved {
 			return err
 		}
-		return a.Each(ctx, names, func(name string) error {
+
+		// A name that no container has may be a job's, whose members cannot have --rm.
+		isUnknown := func(name string) bool { return errdefs.IsNotFound(stops[name].err) }
+		others := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !isUnknown(name) })
+		err = a.Each(ctx, slices.DeleteFunc(names, isUnknown), func(name string) error {
 			err := stops[name].send(ctx, cluster)
 			if err == nil {
 				fmt.Fprintln(a.Stdout, name)
 			}
 			return err
 		})
+		return cmp.Or(err, stop(c, others))
 	}
 	return c
 }
