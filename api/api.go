@@ -169,7 +169,9 @@ func (a *API) handle(w http.ResponseWriter, c *fleet.Call) error {
 	if err == nil {
 		err = a.checkApproved(c)
 	}
-	if wire.IsUnknown(err) && c.Row.May == fleet.OwnVolume && wire.ParseBool(c.URL.Query().Get("force")) {
+	// Compose always forces, and would report another user's volume as removed.
+	isForced := wire.ParseBool(c.URL.Query().Get("force")) && !c.IsFromCompose()
+	if wire.IsUnknown(err) && c.Row.May == fleet.OwnVolume && isForced {
 		w.WriteHeader(http.StatusNoContent) // by force, the removal of a missing volume succeeds
 		return nil
 	}

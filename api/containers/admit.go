@@ -119,8 +119,12 @@ func (a *Containers) usable(c *fleet.Call, body map[string]json.RawMessage) erro
 // adviseProjectName adds a way out to the refusal of another user's network, if compose has named that after the project.
 func adviseProjectName(err error, ref, project string) error {
 	refused, is := errors.AsType[*wire.StatusError](err)
-	if !is || refused.Status != http.StatusForbidden || project == "" || !strings.HasPrefix(ref, project+"_") {
-		return err
+	switch {
+	case project == "" || !strings.HasPrefix(ref, project+"_"):
+	case wire.IsUnknown(err): // it exists, but the caller may not see it
+		return wire.Refusef(http.StatusConflict, "the name of network %s is taken: %s", ref, adviceProjectName)
+	case is && refused.Status == http.StatusForbidden:
+		return wire.Forbid(ledger.Sentencef("%s: %s", wire.SentenceOf(err), adviceProjectName))
 	}
-	return wire.Forbid(ledger.Sentencef("%s: %s", wire.SentenceOf(err), adviceProjectName))
+	return err
 }

@@ -43,7 +43,7 @@ func TestComposeDownTakesNothingOfAnotherUsersProject(t *testing.T) {
 			for kind, err := range map[string]error{
 				"container": compose.ContainerRemove(ctx, "app-db-1", container.RemoveOptions{Force: true}),
 				"network":   compose.NetworkRemove(ctx, "app_default"),
-				"volume":    compose.VolumeRemove(ctx, "app_data", false),
+				"volume":    compose.VolumeRemove(ctx, "app_data", true),
 				"image":     imageErr,
 			} {
 				if !errdefs.IsNotFound(err) {
@@ -82,5 +82,14 @@ func TestAnAdministratorsProjectDoesNotMergeWithAnotherUsers(t *testing.T) {
 				t.Errorf("another project cannot name it as external: %v", err)
 			}
 		}
+	})
+}
+
+func TestAUserLearnsThatAHiddenProjectHasTheName(t *testing.T) {
+	withKimsProject(t, func(w *apitest.World, h *apitest.Host) {
+		w.SetVisibility("own")
+		w.As("lee", ledger.Member)
+		const service = `{"Image":"busybox","Labels":{"com.docker.compose.project":"app"},"HostConfig":{"NetworkMode":"app_default"}}`
+		h.Want(http.StatusConflict, "docker compose -p NAME", wire.Post, "/containers/create", service)
 	})
 }

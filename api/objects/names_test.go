@@ -130,7 +130,7 @@ func TestComposeDoesNotTakeAnotherUsersVolumeForItsProjects(t *testing.T) {
 		if list, err := compose.VolumeList(w.Context(), volume.ListOptions{}); err != nil || len(list.Volumes) > 0 {
 			t.Errorf("an administrator's compose lists %v: %v", list.Volumes, err)
 		}
-		if err := compose.VolumeRemove(w.Context(), "shop_db", true); err != nil {
+		if err := compose.VolumeRemove(w.Context(), "shop_db", true); !errdefs.IsNotFound(err) {
 			t.Errorf("an administrator's compose removes with %v", err)
 		}
 		apitest.WantList(t, "volumes of the engine", h.ObjectNames(), "shop_db", "shop_db--lee")
