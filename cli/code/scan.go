@@ -51,7 +51,7 @@ func Scan(ctx context.Context, dir string, system platform.System) (*Tree, error
 	}
 	slices.Sort(s.dirs)
 	slices.SortFunc(s.Files, func(a, b File) int { return strings.Compare(a.Path, b.Path) })
-	s.Warnings = appendWarning(s.Warnings, `not sent, because other users may be able to read your code: %s. Pass tokens with --secret NAME. To send such a file anyway, add a line "!FILE" to `+IgnoreFile, s.secrets)
+	s.Warnings = appendWarning(s.Warnings, `not sent, because sharing the job would publish these credentials: %s. Pass tokens with --secret NAME. To send such a file anyway, add a line "!FILE" to `+IgnoreFile, s.secrets)
 	s.Warnings = appendWarning(s.Warnings, "not sent, because an image cannot have sockets, pipes, devices or names that begin with .wh.: %s", s.special)
 	s.checkLinks()
 	if len(s.Files) == 0 {

@@ -44,7 +44,7 @@ func newCodeAgent(t *testing.T) *clitest.Agent {
 
 func TestCodeIsSentAfterItsBaseWasPulled(t *testing.T) {
 	g, dir := newCodeAgent(t), clitest.WriteCode(t, map[string]int64{"a": 1_300_000, "b/c": 1, ".env": 1})
-	g.Runs(t, "", createWithCode(dir)...).Wants(t, 125, "", `WARNING: not sent, because other users may be able to read your code: ".env"`, "locally\nSent 2 files, 1.3 MB.\n")
+	g.Runs(t, "", createWithCode(dir)...).Wants(t, 125, "", `WARNING: not sent, because sharing the job would publish these credentials: ".env"`, "locally\nSent 2 files, 1.3 MB.\n")
 	var created struct{ Image string }
 	if g.Body(t, "POST /containers/create", &created); created.Image != "code.ddocker/x:1" {
 		t.Errorf("created from %q", created.Image)
