@@ -214,8 +214,8 @@ func (a *Images) findTagged(names []string) map[string]string {
 	return tagged
 }
 
-// publishEarly publishes a name without a claim as soon as the node reports it for a new image, until ctx ends. Such an image counts
-// as the host's own, which all users may read, and a push can delay the build's end for long.
+// publishEarly publishes a name without a claim as soon as the node reports it for a new image, until ctx ends. A push can delay
+// the build's end for long, and over the name of a public pull, the image counts as the host's own until then.
 func (a *Images) publishEarly(ctx context.Context, names []string, owner string, before map[string]string) {
 	for {
 		changed := a.Cfg.Log.Changed()

@@ -118,7 +118,8 @@ func (l *Ledger) reclaim(n *Node, i *Image) {
 // deletes the image whose name it takes. The node settles no loss while it builds.
 func (l *Ledger) findRebuilt(host, name string) *LostImage {
 	for at, lost := range slices.Backward(l.lostImages) {
-		if lost.Name == name && lost.Host == host && lost.Unsettled != 0 && !lost.Public {
+		isPublicPull := lost.Registry && lost.Public
+		if lost.Name == name && lost.Host == host && lost.Unsettled != 0 && !isPublicPull {
 			return &l.lostImages[at]
 		}
 	}

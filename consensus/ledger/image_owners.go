@@ -83,7 +83,8 @@ func (l *Ledger) hasHostName(id string) bool {
 // ledger hears whose it is.
 func (l *Ledger) mayBeUsersBuild(node, name string) bool {
 	if i := l.images[name]; i != nil {
-		return i.ID == "" || i.Owner != "" && !l.imageRecords[i.ID].Public
+		isPublicPull := i.Registry && l.imageRecords[i.ID].Public
+		return i.ID == "" || i.Owner != "" && !isPublicPull
 	}
 	return l.findRebuilt(l.NodeName(node), name) != nil
 }

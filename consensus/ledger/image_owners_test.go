@@ -28,3 +28,15 @@ func TestANewVersionIsPrivateBeforeItsBuildHasEnded(t *testing.T) {
 		}
 	}
 }
+
+func TestABuildOverATagOfAPublicImageIsPrivateAtOnce(t *testing.T) {
+	l := twoHosts(t)
+	l.level = Version
+	must(t, l, Command{NameImage: &NameImage{Image: Image{Name: "env:1", ID: "sha256:01", Owner: "alice", Node: "n1"}}})
+	must(t, l, Command{RecordImage: &RecordImage{ID: "sha256:01", Public: true}})
+
+	must(t, l, Command{Observe: &Observe{Node: "n1", Seen: l.Index(), Images: []Holding{{ID: "sha256:01"}, {ID: "sha256:02", Names: []string{"env:1"}}}}})
+	if l.ImageContents("sha256:02", "bob").IsReadBy("bob", Member) {
+		t.Error("bob reads the new version")
+	}
+}
