@@ -63,7 +63,8 @@ func (a *Containers) giveUp(w http.ResponseWriter, c *fleet.Call) error {
 		}
 		elsewhere, err := a.GiveUp(ctx, p, wire.ParseBool(c.URL.Query().Get("v")))
 		if ledger.RefusalIn(err) != nil && p.FailsOver() && a.Cfg.Log.Read(ctx) == nil {
-			if now := a.Refresh(t).Placement; now.Run != p.Run { // its standby was faster, and the user means that run
+			// If its standby was faster, the user means the container there.
+			if now := a.Refresh(t).Placement; now.Node != p.Node || now.Run != p.Run {
 				elsewhere, err = now, nil
 			}
 		}
