@@ -244,7 +244,8 @@ func TestTheCopyStartsWhenItsHostIsCutOffAndTheOldContainerStays(t *testing.T) {
 		}
 		s.wantRestored(backupHost, "first")
 		s.must(s.entry.dockerOf("kim").ContainerRemove(s.soon(), "nb", container.RemoveOptions{Force: true}))
-		for _, name := range []string{"data", "sets"} { // their backups outlive the container
+		s.must(s.call(http.MethodDelete, protocol.PathBackup, "force=1", nil)) // it outlives the container
+		for _, name := range []string{"data", "sets"} {
 			s.must(kim.VolumeRemove(s.soon(), name, false))
 		}
 		s.endVolumeBackups()
