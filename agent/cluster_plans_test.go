@@ -42,7 +42,7 @@ func requiredOutcomes() []string {
 		"user rm: cannot-start container", "user rm --to: readable volume backup",
 		"user rm --purge: removed dataset", "user rm --purge: removed volume backup", "user rm --purge: kept volume",
 		"user role: readable backup", "user role: unreadable dataset", "user role: cannot-start container",
-		"chown: readable volume", "chown: readable dataset", "chown: readable image", "chown: unreadable backup", "chown: cannot-start container",
+		"chown: readable volume", "chown: readable dataset", "chown: unreadable backup", "chown: cannot-start container",
 		"backup off: removed backup", "backup off: removed volume backup",
 		"rm: kept backup", "rm: kept volume backup", "prune: removed container", "prune: removed volume",
 	}
@@ -83,6 +83,20 @@ func TestThePlansForALeavingAdministratorAreComplete(t *testing.T) {
 		c.runAndJudge(c.newUserRemoval("user rm --to", "kim", url.Values{"to": {"bob"}, "rename": {"true"}}))
 		c.runAndJudge(c.newPurge("bob", true))
 	})
+}
+
+func TestThePlanOfAChownSaysWhoGetsAPrivateImage(t *testing.T) {
+	var occurred sync.Map
+	withColleagues(t, 0, &occurred, func(c *colleagues) {
+		image := c.createThing("kim", protocol.ItemImage, nil)
+		c.last = c.takeSurvey()
+		query := url.Values{"to": {"bob"}, "kind": {string(protocol.ItemImage)}, "names": {image.name}}
+		c.runAndJudge(c.newCommand(administrator, "chown", http.MethodPost, protocol.PathChown+"?"+query.Encode()))
+	})
+
+	if _, found := occurred.Load("chown: readable image"); !found {
+		t.Error("the chown has made no image readable")
+	}
 }
 
 func TestThePlanOfADatasetsRemovalCountsAHiddenContainer(t *testing.T) {

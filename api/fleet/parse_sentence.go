@@ -33,6 +33,7 @@ var naming = regexp.MustCompile(`(?s)` + strings.Join([]string{
 	`belongs to (?P<user>[\w.-]+) and is private: (?P<user>[\w.-]+) can share`,
 	`belongs to (?P<user>[\w.-]+): choose another name, or ask (?P<user>[\w.-]+) to run`,
 	`(?P<object>(?:network|volume) \S+) belongs to (?P<user>[\w.-]+)$`,
+	`It belongs to (?P<user>[^,]+), and all users share`,
 	`is still being made by (?P<user>[\w.-]+) on host`,
 }, "|"))
 
