@@ -3,6 +3,7 @@ package fleet
 import (
 	"strings"
 
+	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 )
 
@@ -25,5 +26,6 @@ func (a *Fleet) ExplainConflict(c *Call, refusal *ledger.Refusal, owner string) 
 	case owner == "":
 		return refusal.WithAdvice(separator + "It was made outside the cluster and belongs to no user, so choose another name.")
 	}
-	return refusal.WithAdvice(separator + "It belongs to " + owner + ", and all users share these names, so choose another one.")
+	return ledger.Refuse(refusal.Code, ledger.Sentencef("%s%sIt belongs to %s, and all users share these names, so choose another one.",
+		wire.SentenceOf(refusal), separator, ledger.NameUser(owner)))
 }

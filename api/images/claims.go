@@ -60,6 +60,11 @@ func (a *Images) explainTaken(c *fleet.Call, name string, err error) error {
 	if i := a.claimed(name); i != nil && a.Gone(i.Node) && errors.As(err, &refusal) && refusal.Code == ledger.Conflict {
 		return a.abandoned(i)
 	}
+
+	i := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Image { return l.Image(name) })
+	if errors.As(err, &refusal) && refusal.Code == ledger.Conflict && i != nil && i.ID != "" && i.Owner != "" {
+		return a.ExplainConflict(c, refusal, i.Owner)
+	}
 	return err
 }
 

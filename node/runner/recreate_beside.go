@@ -59,7 +59,7 @@ func (b *besideContainer) prepare() ([]byte, error) {
 	n.Log.Info("recreating a container with the resources that it was given", "container", p.Name)
 	body, err := b.makeBody(old)
 	if err != nil && p.Job == nil && !p.NeedsRemount() {
-		err = fmt.Errorf("recreate container %s with other GPUs: %w", p.Name, err)
+		err = fmt.Errorf("recreate container %s: %w", p.Name, err)
 	}
 	if err != nil {
 		return nil, err

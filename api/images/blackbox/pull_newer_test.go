@@ -175,7 +175,7 @@ func TestOnesOwnNamesMove(t *testing.T) {
 					t.Errorf("after going back to the first image the name means %s", got)
 				}
 				w.Caller = &fleet.Caller{Name: "bob", Role: ledger.Admin}
-				w.Hosts[0].Want(http.StatusConflict, "image app:1 already exists on host", wire.Post, "/images/"+second+"/tag?repo=app&tag=1", "")
+				w.Hosts[0].Want(http.StatusConflict, "It belongs to alice", wire.Post, "/images/"+second+"/tag?repo=app&tag=1", "")
 			})
 		})
 	}
