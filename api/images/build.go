@@ -248,7 +248,7 @@ func (a *Images) build(w http.ResponseWriter, c *fleet.Call) error {
 	if err != nil {
 		return err
 	}
-	defer end("") // in case the proxy aborts the handler
+	defer func() { _ = end("") }() // in case the proxy aborts the handler, and so the answer
 
 	seen := &seenStatus{ResponseWriter: wire.Duplex(w)}
 	built := &BuiltImage{ResponseWriter: seen}

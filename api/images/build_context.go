@@ -35,7 +35,7 @@ func (a *Images) sendBuild(w http.ResponseWriter, c *fleet.Call, node string, ta
 	}
 
 	var given map[string]*string
-	json.Unmarshal([]byte(query.Get("buildargs")), &given) // withOwnCache has refused invalid arguments
+	_ = json.Unmarshal([]byte(query.Get("buildargs")), &given) // withOwnCache has refused invalid arguments
 
 	out, answer := *c, &refusable{ResponseWriter: w}
 	out.Request = c.Request.Clone(c.Context())
@@ -44,7 +44,7 @@ func (a *Images) sendBuild(w http.ResponseWriter, c *fleet.Call, node string, ta
 	aborted := make(chan any, 1) // the proxy panics when an answer breaks off
 	go func() {
 		defer func() { aborted <- recover() }()
-		defer body.Close()
+		defer func() { _ = body.Close() }() // cannot fail for a pipe
 		a.Send(answer, &out, node, c.Ref)
 	}()
 

@@ -187,7 +187,7 @@ func (a *Images) claimBases(c *fleet.Call, node string, bases, targets []string)
 	return func() {
 		for _, claim := range claims {
 			if i := find(claim.Name); i == nil || i.Claim == claim.Claim {
-				a.endPull(c, claim, "", c.Context().Err()) // the builder has reported a base that it did not get
+				_ = a.endPull(c, claim, "", c.Context().Err()) // the builder has reported a base that it did not get
 			} else if i.ID != "" && i.Owner == claim.Owner { // the node has fulfilled the claim during the build
 				a.notePublic(context.WithoutCancel(c.Context()), c, claim.Name, i.ID)
 			}

@@ -39,8 +39,8 @@ func TestTheDockerfileIsFoundInTheContext(t *testing.T) {
 	plain := apitest.TarOf(t, "Dockerfile", "FROM replaced", "a", strings.Repeat("x", 9<<20), "./sub/dockerfile", "FROM sub", "Dockerfile", "FROM top", "z", "")
 	var packed bytes.Buffer
 	z := gzip.NewWriter(&packed)
-	z.Write(plain)
-	z.Close()
+	_, _ = z.Write(plain) // cannot fail: it writes to memory
+	_ = z.Close()
 
 	for _, context := range [][]byte{plain, packed.Bytes()} {
 		for file, want := range map[string]string{"": "FROM top", "sub/Dockerfile": "FROM sub", "none": ""} {

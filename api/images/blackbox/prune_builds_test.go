@@ -99,7 +99,8 @@ func TestNobodyIsBuildingAfterACrash(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
 		h := w.Hosts[0]
 		w.As("bob", ledger.Member)
-		defer h.OpenBuild("")("")
+		endBuild := h.OpenBuild("")
+		defer func() { _ = endBuild("") }() // it has built nothing
 		w.Settle()
 		beforeCrash := time.Now()
 		time.Sleep(time.Second)

@@ -72,7 +72,8 @@ func TestPullOfAllTagsIsTheCallersWhileAnotherUserBuilds(t *testing.T) {
 		h := w.Hosts[0]
 		w.Registry.Publish("private:1")
 		w.Registry.Publish("private:2")
-		defer h.OpenBuild("")("")
+		endBuild := h.OpenBuild("")
+		defer func() { _ = endBuild("") }() // it has built nothing
 		w.As("bob", ledger.Member)
 		h.Want(http.StatusOK, "Downloaded newer image", wire.Post, "/images/create?fromImage=private", "")
 		for _, name := range []string{"private:1", "private:2"} {
@@ -103,7 +104,8 @@ func TestPullOfAllTagsIsTheCallersWhenTheEngineIsAhead(t *testing.T) {
 			for _, name := range names {
 				w.Registry.Publish(name)
 			}
-			defer h.OpenBuild("")("")
+			endBuild := h.OpenBuild("")
+			defer func() { _ = endBuild("") }() // it has built nothing
 			w.As("bob", ledger.Member)
 			ctx, cancel := context.WithCancel(w.Context())
 			defer cancel()

@@ -17,7 +17,7 @@ func prunes(g *clitest.Agent, path, report string) (done chan protocol.Prune) {
 	done = make(chan protocol.Prune, 8)
 	g.HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) {
 		var asked protocol.Prune
-		json.NewDecoder(r.Body).Decode(&asked)
+		_ = json.NewDecoder(r.Body).Decode(&asked) // the test compares it
 		done <- asked
 		io.WriteString(w, report)
 	})
@@ -37,7 +37,7 @@ func TestAPruneAsksWithOwnersAndHostsAndRemovesOnlyThat(t *testing.T) {
 	g := clitest.NewAgent(t)
 	g.HandleFunc("POST "+protocol.PathPlan, func(w http.ResponseWriter, r *http.Request) {
 		var requests []protocol.PlannedRequest
-		json.NewDecoder(r.Body).Decode(&requests)
+		_ = json.NewDecoder(r.Body).Decode(&requests) // otherwise the plan is empty, and the test fails
 		var plan protocol.Plan
 		for _, request := range requests {
 			path, _, _ := strings.Cut(request.URL, "?")
