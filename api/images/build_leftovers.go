@@ -18,7 +18,7 @@ import (
 // noteBuilt notes the engine's new images as made by the open builds. Before and now have the engine's own IDs. If several users
 // are building, nobody can tell whose an image is.
 func (a *Images) noteBuilt(ctx context.Context, owners []string, before, now map[string][]string) {
-	if len(owners) != 1 || ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return fleet.Common(l, owners[0]) }) {
+	if len(owners) != 1 {
 		return
 	}
 
