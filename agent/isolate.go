@@ -22,8 +22,13 @@ func newGuard(dataDir string, log *slog.Logger) *isolation.Guard {
 func isolateCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "isolate", Hidden: true, Args: cobra.NoArgs, SilenceUsage: true,
-		RunE: func(*cobra.Command, []string) error {
-			settings, err := findSettings("") // without the unit's settings, the default directory is still worth a try
+		RunE: func(c *cobra.Command, _ []string) (err error) {
+			// Setup enables the unit after its first start, and without a reload. If systemd were asked about the unit before,
+			// it would go on showing it as disabled.
+			var settings agentSettings
+			if unitEnabled(c.Context()) {
+				settings, err = findSettings("") // without the unit's settings, the default directory is still worth a try
+			}
 			return errors.Join(err, newGuard(cmp.Or(settings.dataDir, defaultDataDir()), slog.Default()).Restore())
 		},
 	}
