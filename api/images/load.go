@@ -1,11 +1,13 @@
 package images
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -53,12 +55,23 @@ func (a *Images) importImage(w http.ResponseWriter, c *fleet.Call) (err error) {
 		err = a.recordImage(c.Context(), a.Cfg.Self, id, claim.Owner)
 	}
 	if err != nil {
-		a.dropUnnamed(c.Context(), id)
+		a.dropUnnamed(c.Context(), cmp.Or(id, findUnusable(err)))
 		out.Fail(err)
 		return nil
 	}
 	out.Status("", "%s", id)
 	return nil
+}
+
+// unusableImage matches how containerd's store names an image that it has stored, and then could not unpack.
+var unusableImage = regexp.MustCompile(`"moby-dangling@(sha256:[0-9a-f]{64})"`)
+
+// findUnusable returns the engine's ID of the image that a failed import has left, or "". It has no owner, so no prune would take it.
+func findUnusable(failure error) string {
+	if match := unusableImage.FindStringSubmatch(failure.Error()); match != nil {
+		return match[1]
+	}
+	return ""
 }
 
 // dropUnnamed removes an image from this engine if it has no name, neither here nor in the cluster,
