@@ -50,7 +50,10 @@ type DiskItem struct {
 	Kind ItemKind
 	// ID is unique within the kind. Name is what the caller calls the item; for an image, all the names that its owner has given.
 	ID, Name, Owner string
-	// Sizes has the bytes by host, with logs, or -1 if they are unknown. Shared are the further bytes of an image that other images have, too.
+	// Project is the file of an environment's packages, after the name of its project's directory.
+	Project string `json:",omitempty"`
+	// Sizes has the bytes by host, with logs, or -1 if they are unknown. A layer counts for the image that has brought it.
+	// Shared are the further bytes of an image, such as those of its base.
 	Sizes  map[string]int64
 	Shared int64 `json:",omitempty"`
 	// Versions are those of a dataset, oldest first.
@@ -59,8 +62,10 @@ type DiskItem struct {
 	Created, LastUsed time.Time `json:",omitzero"`
 	// InUse says that one of its containers is running, queued or moving.
 	InUse bool `json:",omitempty"`
-	// NeededBy describes a container or job that keeps the item from being removed.
+	// NeededBy describes the containers and jobs that keep the item, or all layers of an image.
 	NeededBy string `json:",omitempty"`
+	// SharedWith describes the images, containers and jobs that would keep bytes of an image that nothing needs, after its removal.
+	SharedWith string `json:",omitempty"`
 	// Removals are the paths, with queries, of the DELETE requests that remove this item and no later one of its name.
 	// There are none if the item is in use or needed, or if the caller may not remove it.
 	Removals []string `json:",omitempty"`
@@ -75,7 +80,7 @@ func (i DiskItem) Total() (bytes int64) {
 }
 
 // DiskRow has the bytes that one owner keeps on one host. The row without an owner has the build cache, the
-// layers that images of several owners share, and what was made outside the cluster.
+// layers that unrelated images of several owners share, and what was made outside the cluster.
 type DiskRow struct {
 	Host, Owner                                   string
 	Containers, Logs, Volumes, Images, BuildCache int64

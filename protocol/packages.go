@@ -7,10 +7,11 @@ const PackagesPrefix = "packages.ddocker/"
 
 // Labels of an environment. Its containers inherit them, and so does an image that is committed from such a container.
 const (
-	LabelPackages       = "ddocker.packages"         // the digest of what the file of packages asks for
-	LabelPackagesFile   = "ddocker.packages.file"    // the file's path below the project's directory
-	LabelPackagesBase   = "ddocker.packages.base"    // the name of the image to which the packages were added
-	LabelPackagesBaseID = "ddocker.packages.base-id" // its ID at that time
+	LabelPackages        = "ddocker.packages"         // the digest of what the file of packages asks for
+	LabelPackagesFile    = "ddocker.packages.file"    // the file's path below the project's directory
+	LabelPackagesProject = "ddocker.packages.project" // the name of that directory, without its path
+	LabelPackagesBase    = "ddocker.packages.base"    // the name of the image to which the packages were added
+	LabelPackagesBaseID  = "ddocker.packages.base-id" // its ID at that time
 )
 
 // VariablePackages lists the versions in an environment, as NAME==VERSION with spaces between. It is no label, because every
@@ -32,6 +33,9 @@ type NewEnvironment struct {
 	Env    []string
 	Labels map[string]string
 }
+
+// IsEnvironment reports whether a name is that of an image which --packages has made.
+func IsEnvironment(name string) bool { return strings.HasPrefix(name, PackagesPrefix) }
 
 // IsGeneratedImage reports whether an image was made for --code or --packages. No user has typed its name, and no registry has it.
 func IsGeneratedImage(name string) bool {

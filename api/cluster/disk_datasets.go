@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"net/url"
+	"slices"
 
 	"ddocker/api/fleet"
 	"ddocker/api/local"
@@ -41,9 +42,9 @@ func (a *Cluster) addScratchSizes(ctx context.Context, node string, d *hostDisk)
 }
 
 // addDatasets adds one item for all versions of a dataset, because they share files. Disks are in the order of the answers.
-func (s *itemList) addDatasets(who fleet.Caller, answers []fleet.Answer, disks []hostDisk) {
+func (s *itemList) addDatasets(answers []fleet.Answer, disks []hostDisk) {
 	for _, d := range s.ledger.Datasets() {
-		if !who.Reads(d.Contents()) {
+		if !s.who.Reads(d.Contents()) {
 			continue
 		}
 
@@ -74,7 +75,7 @@ func (s *itemList) describeDataset(key, name string) *protocol.DiskItem {
 			if p.NeedsData() {
 				user := describePlacement(p)
 				user.InUse = true
-				s.noteUsers(item, []*protocol.DiskItem{&user})
+				s.noteUsers(item, slices.Values([]*protocol.DiskItem{&user}))
 			}
 		}
 	}

@@ -3,9 +3,10 @@ package cluster
 import (
 	"cmp"
 	"fmt"
+	"iter"
+	"maps"
 	"net/url"
 	"slices"
-	"strings"
 	"time"
 
 	"ddocker/api/fleet"
@@ -25,26 +26,51 @@ type itemKey struct {
 // itemList gathers the items of all hosts for one caller.
 type itemList struct {
 	ledger      *ledger.Ledger
+	who         fleet.Caller
 	sees        func(owner string) bool
 	volumeNames ledger.VolumeNames
 	items       map[itemKey]*protocol.DiskItem
+	imageUsers  sets[string, *protocol.DiskItem] // containers and jobs, by the IDs of their images
+	// needers and sharers have the phrases for the fields NeededBy and SharedWith.
+	needers, sharers sets[*protocol.DiskItem, string]
+}
+
+// sets has a set for each key.
+type sets[K, V comparable] map[K]map[V]bool
+
+func (s *sets[K, V]) add(key K, value V) {
+	if *s == nil {
+		*s = sets[K, V]{}
+	}
+	if (*s)[key] == nil {
+		(*s)[key] = map[V]bool{}
+	}
+	(*s)[key][value] = true
 }
 
 // listItems returns the items that the caller may see, largest first. Disks are in the order of the answers.
-func (a *Cluster) listItems(c *fleet.Call, answers []fleet.Answer, disks []hostDisk) (list []protocol.DiskItem) {
-	who, all := a.Who(c), itemList{sees: a.Visibility(c), items: map[itemKey]*protocol.DiskItem{}}
+func (a *Cluster) listItems(c *fleet.Call, answers []fleet.Answer, disks []hostDisk, p *provenance) (list []protocol.DiskItem) {
+	who := a.Who(c)
+	all := itemList{who: who, sees: a.Visibility(c), items: map[itemKey]*protocol.DiskItem{}}
 	ledger.ViewHistory(a.Cfg.Log, func(l *ledger.Ledger) {
 		all.ledger, all.volumeNames = l, who.VolumeNames(l)
 		all.addJobs()
-		all.addDatasets(who, answers, disks)
+		all.addDatasets(answers, disks)
 		for i, one := range answers {
-			users := all.addContainers(&disks[i], one.Host)
-			all.addVolumes(&disks[i], one.Host, users)
-			all.addImages(&disks[i], one.Host, users)
+			all.addVolumes(&disks[i], one.Host, all.addContainers(&disks[i], one.Host))
 			all.addBackups(one.Host)
 		}
+		all.addImages(answers, disks, p)
+		maps.DeleteFunc(all.items, func(_ itemKey, item *protocol.DiskItem) bool {
+			return item.Kind == protocol.ItemImage && !all.readsImage(item.ID, item.Owner)
+		})
 	})
+
 	for _, item := range all.items {
+		item.NeededBy = cmp.Or(item.NeededBy, nameFirst(slices.Collect(maps.Keys(all.needers[item]))))
+		if item.NeededBy == "" {
+			item.SharedWith = nameFirst(slices.Collect(maps.Keys(all.sharers[item])))
+		}
 		if item.InUse || item.NeededBy != "" || !who.Manages(item.Owner) {
 			item.Removals = nil
 		}
@@ -82,14 +108,18 @@ func noteUse(item, by *protocol.DiskItem) {
 }
 
 // noteUsers records the containers and jobs that have a volume or an image.
-func (s *itemList) noteUsers(item *protocol.DiskItem, users []*protocol.DiskItem) {
-	for _, user := range users {
+func (s *itemList) noteUsers(item *protocol.DiskItem, users iter.Seq[*protocol.DiskItem]) {
+	for user := range users {
 		noteUse(item, user)
-		if s.sees(user.Owner) {
-			item.NeededBy = string(user.Kind) + " " + user.Name
-		}
-		item.NeededBy = cmp.Or(item.NeededBy, "another user's container")
+		s.needers.add(item, s.nameUser(user))
 	}
+}
+
+func (s *itemList) nameUser(user *protocol.DiskItem) string {
+	if !s.sees(user.Owner) {
+		return "another user's container"
+	}
+	return string(user.Kind) + " " + user.Name
 }
 
 // formatRemoval returns an entry of [protocol.DiskItem.Removals].
@@ -121,6 +151,9 @@ func (s *itemList) addJobs() {
 		for _, p := range members {
 			member, state := describePlacement(p), progress.StateOf(p)
 			job := s.add(member, s.ledger.NodeName(p.Node), unknownSize)
+			for _, id := range p.ListImages() {
+				s.imageUsers.add(id, job)
+			}
 			job.InUse = job.InUse || state == protocol.JobWaits || state == protocol.JobRuns
 			if job.Removals[0] != member.Removals[0] { // the first member has brought its own
 				job.Removals = append(job.Removals, member.Removals...)
@@ -132,7 +165,7 @@ func (s *itemList) addJobs() {
 	}
 }
 
-// addContainers returns the host's containers by the names of their volumes and the IDs of their images.
+// addContainers returns the host's containers by the names of their volumes.
 func (s *itemList) addContainers(d *hostDisk, on fleet.Host) map[string][]*protocol.DiskItem {
 	users, owners := map[string][]*protocol.DiskItem{}, s.ledger.UnmanagedOwners()
 	for _, box := range d.Containers {
@@ -143,17 +176,13 @@ func (s *itemList) addContainers(d *hostDisk, on fleet.Host) map[string][]*proto
 		part.Removals = []string{formatRemoval("/containers/"+part.ID, part.Owner, fleet.UnmanagedIdentity)}
 		if p := findStored(s.ledger, on.ID, box.ID); p != nil {
 			part = describePlacement(p)
-			if p.HasArchivedCode() {
-				users[p.Archive.Base] = append(users[p.Archive.Base], &part)
-			}
 		}
 		noteUse(&part, &protocol.DiskItem{InUse: isActive(box.State), LastUsed: d.ended[box.ID]})
 		size := box.SizeRw
 		if logs := d.logs[box.ID]; logs > 0 {
 			size = max(0, size) + logs
 		}
-		s.add(part, on.Name, size)
-		users[box.ImageID] = append(users[box.ImageID], &part)
+		s.imageUsers.add(box.ImageID, s.add(part, on.Name, size))
 		for _, m := range box.Mounts {
 			users[m.Name] = append(users[m.Name], &part)
 		}
@@ -178,33 +207,7 @@ func (s *itemList) addVolumes(d *hostDisk, on fleet.Host, users map[string][]*pr
 			part.Created, part.InUse = cmp.Or(o.Created, part.Created), o.Transfer != nil
 			part.Removals = []string{formatRemoval("/volumes/"+part.Name, o.Owner, o.Identity())}
 		}
-		s.noteUsers(s.add(part, on.Name, v.UsageData.Size), mounters)
-	}
-}
-
-// addImages gives an image to the owner of its oldest name. A removal leaves the names that other users have given to it.
-func (s *itemList) addImages(d *hostDisk, on fleet.Host, users map[string][]*protocol.DiskItem) {
-	for _, image := range d.Images {
-		part := protocol.DiskItem{
-			Kind: protocol.ItemImage, ID: image.ID, Owner: s.ledger.OldestName(image.ID).Owner, Created: fromUnix(image.Created), Shared: max(0, image.SharedSize),
-		}
-		var names []string
-		for _, name := range s.ledger.ImageNames(image.ID) {
-			if s.ledger.Image(name).Owner == part.Owner {
-				names = append(names, name)
-				part.Removals = append(part.Removals, formatRemoval("/images/"+name, part.Owner, fleet.ImageIdentity(image.ID, name)))
-			}
-		}
-		if names == nil {
-			part.Removals = []string{formatRemoval("/images/"+image.ID, "", fleet.ImageIdentity(image.ID))}
-			for _, tag := range image.RepoTags {
-				if name, isName := ledger.ImageName(tag); isName { // in the cluster, it means another image
-					names = append(names, name+"@"+on.Name)
-				}
-			}
-		}
-		part.Name = cmp.Or(strings.Join(names, " "), ledger.Short(image.ID))
-		s.noteUsers(s.add(part, on.Name, max(0, image.Size-part.Shared)), users[image.ID])
+		s.noteUsers(s.add(part, on.Name, v.UsageData.Size), slices.Values(mounters))
 	}
 }
 

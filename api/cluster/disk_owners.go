@@ -24,12 +24,7 @@ const factsTimeout = 15 * time.Second
 // hostDisk is what one engine keeps. Sizes are in bytes; -1 means that the engine does not know one.
 type hostDisk struct {
 	LayersSize int64 // of all images, each layer once
-	Images     []struct {
-		ID               string
-		Size, SharedSize int64
-		Created          int64
-		RepoTags         []string
-	}
+	Images     []hostImage
 	Containers []struct {
 		ID             string
 		Names          []string
@@ -51,6 +46,14 @@ type hostDisk struct {
 	ended    map[string]time.Time // see local.PathEndTimes
 }
 
+type hostImage struct {
+	ID               string
+	Size, SharedSize int64
+	Created          int64
+	RepoTags         []string
+	Labels           map[string]string
+}
+
 // disksByOwner gives the bytes in the engines' answers to their owners, and adds the logs.
 func (a *Cluster) disksByOwner(c *fleet.Call, answers []fleet.Answer) protocol.Disks {
 	disks, missing := make([]hostDisk, len(answers)), make([]string, len(answers))
@@ -65,13 +68,15 @@ func (a *Cluster) disksByOwner(c *fleet.Call, answers []fleet.Answer) protocol.D
 		})
 	}
 	asking.Wait()
+
+	origins := ledger.See(a.Cfg.Log, traceLayers)
 	all, sees := protocol.Disks{Rows: []protocol.DiskRow{}, Logs: []protocol.LogRow{}, Missing: []protocol.MissingUsage{}}, a.Visibility(c)
 	for i, one := range answers {
 		if missing[i] != "" {
 			all.Missing = append(all.Missing, protocol.MissingUsage{Host: one.Name, Why: missing[i]})
 		}
 		a.Cfg.Log.View(func(l *ledger.Ledger) {
-			rows, logs := disks[i].byOwner(l, one.Host)
+			rows, logs := disks[i].byOwner(l, one.Host, origins)
 			all.Rows, all.Logs = append(all.Rows, rows...), append(all.Logs, logs...)
 		})
 	}
@@ -79,7 +84,7 @@ func (a *Cluster) disksByOwner(c *fleet.Call, answers []fleet.Answer) protocol.D
 	all.Logs = slices.DeleteFunc(all.Logs, func(r protocol.LogRow) bool { return !sees(r.Owner) })
 	slices.SortStableFunc(all.Logs, func(x, y protocol.LogRow) int { return cmp.Compare(y.Size, x.Size) })
 	if wantsItems {
-		all.Items = a.listItems(c, answers, disks)
+		all.Items = a.listItems(c, answers, disks, origins)
 	}
 	return all
 }
@@ -154,7 +159,7 @@ func sumPoints(points []*ledger.Copy, node string) (sum int64) {
 }
 
 // byOwner returns a row for each owner who keeps something on the host, and one for each log.
-func (d *hostDisk) byOwner(l *ledger.Ledger, on fleet.Host) (rows []protocol.DiskRow, logs []protocol.LogRow) {
+func (d *hostDisk) byOwner(l *ledger.Ledger, on fleet.Host, origins *provenance) (rows []protocol.DiskRow, logs []protocol.LogRow) {
 	sums := map[string]*protocol.DiskRow{}
 	of := func(owner string) *protocol.DiskRow {
 		if sums[owner] == nil {
@@ -194,8 +199,8 @@ func (d *hostDisk) byOwner(l *ledger.Ledger, on fleet.Host) (rows []protocol.Dis
 		}
 		of(owner).Datasets += size
 	}
-	for owner, size := range d.imagesByOwner(l) {
-		of(owner).Images += size
+	for id, size := range d.divideImages(l, origins) {
+		of(origins.findOwner(l, id)).Images += size
 	}
 	for _, record := range d.BuildCache {
 		if !record.Shared {

@@ -40,7 +40,7 @@ func (a *Cluster) SumByOwner(found survey.Content) []protocol.DiskRow {
 				}
 			}
 		}
-		rows, _ := d.byOwner(l, fleet.Host{ID: a.Cfg.Self, Name: a.Cfg.Name})
+		rows, _ := d.byOwner(l, fleet.Host{ID: a.Cfg.Self, Name: a.Cfg.Name}, traceLayers(l))
 		for _, row := range rows {
 			if !found.HasBackups {
 				row.Backups = 0

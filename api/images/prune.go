@@ -133,18 +133,19 @@ func (a *Images) chooseNames(c *fleet.Call, which prunable) (chosen []namedImage
 		return nil, err
 	}
 
+	kept := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) map[string]bool { return findKept(l, which.Without, listChosenBases(images)) })
 	for _, i := range images {
 		var names, hosts []string
 		for _, node := range a.Holders(i.ID) { // a name goes from all hosts at once
 			hosts = append(hosts, a.Hosts.Name(node))
 		}
 		a.Cfg.Log.View(func(l *ledger.Ledger) {
-			if !which.has(i.ID, i.created) || l.IsImageUsed(i.ID, which.Without) {
+			if !which.has(i.ID, i.created) || kept[i.ID] {
 				return
 			}
 			for _, name := range l.ImageNames(i.ID) {
 				isMeant := len(which.references) == 0 || matches(name, which.references)
-				if !isMeant || isUsedBase(l, name, which.Without) {
+				if !isMeant {
 					continue
 				}
 				image := l.Image(name)
@@ -159,22 +160,6 @@ func (a *Images) chooseNames(c *fleet.Call, which prunable) (chosen []namedImage
 		}
 	}
 	return chosen, nil
-}
-
-// isUsedBase reports whether a name is that of an environment below an image in use, or of the base of code or an environment in use.
-// Engines do not see that, because those are loaded without a parent.
-func isUsedBase(l *ledger.Ledger, name string, ignored map[string]bool) bool {
-	layers := l.Image(name).Layers
-	if len(layers) == 0 {
-		return false
-	}
-
-	isEnvironment := func(name string) bool { return strings.HasPrefix(name, protocol.PackagesPrefix) }
-	isLayered := func(name string) bool { return isEnvironment(name) || strings.HasPrefix(name, protocol.CodePrefix) }
-	return slices.ContainsFunc(l.ImagesWithLayer(layers[len(layers)-1].Chain), func(above string) bool {
-		needsIt := isEnvironment(name) || slices.ContainsFunc(l.ImageNames(above), isLayered)
-		return needsIt && l.IsImageUsed(above, ignored)
-	})
 }
 
 // pruneImage removes all names of an image. If a container has started to use the image in the

@@ -127,6 +127,18 @@ func (p *Placement) UsesImage(id string) bool {
 	return isBase || p.ImageID == id || slices.Contains(p.Mounted, id) || p.Code() != nil && p.Code().ImageID == id
 }
 
+// ListImages returns the IDs of the images that the placement's container has, mounts or gets, and of its base in the archive.
+func (p *Placement) ListImages() []string {
+	ids := append([]string{p.ImageID}, p.Mounted...)
+	if p.Archive != nil {
+		ids = append(ids, p.Archive.Base)
+	}
+	if code := p.Code(); code != nil {
+		ids = append(ids, code.ImageID)
+	}
+	return ids
+}
+
 // IsImageUsed reports whether the image has a user other than the containers with these IDs.
 func (l *Ledger) IsImageUsed(id string, ignored map[string]bool) bool {
 	return l.nameImageUser(id, ignored).Words != ""

@@ -85,6 +85,18 @@ func (l *Ledger) ArchiveBases(node string) []string {
 	return slices.Sorted(maps.Keys(bases))
 }
 
+// ArchiveOwners returns the owner of the archived members that need an image, by its ID. It has "" if they have several owners.
+func (l *Ledger) ArchiveOwners() map[string]string {
+	owners := map[string]string{}
+	for use := range l.dormantImages() {
+		if other, isKnown := owners[use.image]; isKnown && other != use.owner {
+			use.owner = ""
+		}
+		owners[use.image] = use.owner
+	}
+	return owners
+}
+
 // dormantImages counts the dormant members by the images that they need, and the other archived members by their bases.
 func (l *Ledger) dormantImages() tally[imageUse] {
 	images := maps.Clone(l.packed.images)

@@ -33,6 +33,8 @@ type PackagesFlag struct {
 	File string
 	spec *packages.Spec // nil until readPackages, and without the flag
 	path string         // of the file, below the project's directory
+
+	project string // the name of that directory
 }
 
 func (f *PackagesFlag) set(file string) error {
@@ -62,6 +64,9 @@ func (o *CreateOptions) readPackages(a *command.App, tree *code.Tree) (err error
 	}
 
 	flag.path = packages.FindBelow(root, flag.File)
+	if whole, err := filepath.Abs(root); err == nil { // otherwise lists show only the file
+		flag.project = filepath.Base(whole)
+	}
 	if tree == nil && len(flag.spec.Projects) > 0 {
 		a.Warn("--packages installs only the project's dependencies: send the project itself with --code, or mount it at " + code.Dir)
 	}

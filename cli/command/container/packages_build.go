@@ -264,8 +264,9 @@ func (i *installation) save(ctx context.Context, versions string) (made protocol
 	spec := i.Packages.spec
 	body, _ := json.Marshal(protocol.NewEnvironment{ // cannot fail: it has only strings
 		Digest: i.digestPackages(), Dir: packages.LayerDir,
-		Env:    append(spec.ListVariables(config.Env), protocol.VariablePackages+"="+versions),
-		Labels: map[string]string{protocol.LabelPackages: spec.Digest(), protocol.LabelPackagesFile: i.Packages.path, protocol.LabelPackagesBase: i.Image},
+		Env: append(spec.ListVariables(config.Env), protocol.VariablePackages+"="+versions),
+		Labels: map[string]string{protocol.LabelPackages: spec.Digest(), protocol.LabelPackagesFile: i.Packages.path, protocol.LabelPackagesBase: i.Image,
+			protocol.LabelPackagesProject: i.Packages.project},
 	})
 	err = i.cluster.AwaitAnswer(ctx, protocol.FillPath(protocol.PathNewEnvironment, i.id), nil, body, &made)
 	return made, err

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/docker/go-units"
@@ -25,6 +26,9 @@ To remove what you no longer need, with its files on all hosts:
   dataset         ddocker dataset rm NAME
   backup          ddocker backup NAME off
   volume backup   ddocker volume backup NAME off
+An image that is kept by jobs or other images frees its bytes only with them.
+To remove your unused environments and code:
+  ddocker image prune -a --filter "reference=*.ddocker/*"
 `
 
 // spaceRow is a row of the table by disk. Its numbers are null if the host has not reported them.
@@ -89,6 +93,7 @@ func describeSpace(d protocol.DiskSpace) string {
 type itemRow struct {
 	Kind                                                 protocol.ItemKind
 	Name, Host, Owner, Size, LastUsed, Created, NeededBy string
+	Project, KeptBy                                      string
 	SizeBytes                                            int64
 	LastUsedTime, CreatedTime                            *time.Time
 	IsInUse                                              bool
@@ -99,6 +104,7 @@ func writeItems(a *command.App, items []protocol.DiskItem, l table.Listing) erro
 	for _, item := range items {
 		row := itemRow{
 			Kind: item.Kind, Name: console.OneLine(item.Name), Owner: console.OneLine(item.Owner), NeededBy: item.NeededBy, IsInUse: item.InUse,
+			Project: console.OneLine(item.Project), KeptBy: console.OneLine(strings.Trim(item.NeededBy+", "+item.SharedWith, ", ")),
 			LastUsed: describeAge(item.LastUsed), LastUsedTime: table.KnownTime(item.LastUsed),
 			Created: describeAge(item.Created), CreatedTime: table.KnownTime(item.Created),
 		}
@@ -117,13 +123,20 @@ func writeItems(a *command.App, items []protocol.DiskItem, l table.Listing) erro
 		}
 	}
 	slices.SortStableFunc(rows, func(x, y itemRow) int { return cmp.Compare(y.SizeBytes, x.SizeBytes) })
+
+	columns := "{{.Name}}\t{{.Kind}}\t{{.Host}}\t{{or .Owner `-`}}\t{{.Size}}\t{{.LastUsed}}\t{{.Created}}"
+	if slices.ContainsFunc(rows, func(r itemRow) bool { return r.Project != "" || r.KeptBy != "" }) {
+		columns += "\t{{or .Project `-`}}\t{{or .KeptBy `-`}}" // scripts count the other columns
+	}
 	return table.Write(a.Stdout, table.Layout{
-		Columns: "{{.Name}}\t{{.Kind}}\t{{.Host}}\t{{or .Owner `-`}}\t{{.Size}}\t{{.LastUsed}}\t{{.Created}}",
-		Titles:  table.Titles{"LastUsed": "LAST USED"},
+		Columns: columns,
+		Titles:  table.Titles{"LastUsed": "LAST USED", "KeptBy": "KEPT BY"},
 		Screen: []table.Column{
 			{Title: "NAME", Cell: "{{.Name}}"}, {Title: "KIND", Cell: "{{.Kind}}"}, {Title: "HOST", Cell: "{{.Host}}"},
 			{Title: "OWNER", Cell: "{{or .Owner `-`}}"}, {Title: "SIZE", Cell: "{{.Size}}"},
 			{Title: "LAST USED", Cell: "{{.LastUsed}}"}, {Title: "CREATED", Cell: "{{.Created}}", Drop: 1},
+			{Title: "PROJECT", Cell: "{{or .Project `-`}}", Optional: true},
+			{Title: "NOTE", Cell: "{{with .KeptBy}}kept by {{.}}{{end}}", Optional: true, Prose: true},
 		},
 	}, l, rows)
 }

@@ -67,6 +67,21 @@ lr     job      h2     bob     unknown   in use      unknown
 	}
 }
 
+func TestAnEnvironmentIsListedWithItsProjectAndWhatKeepsIt(t *testing.T) {
+	g := clitest.NewAgent(t)
+	g.Answers("GET /system/df", http.StatusOK, `{"Ddocker":{"Items":[{"Kind":"image","Name":"packages.ddocker/bob:d22e727b0fd20cb6","Owner":"bob",
+		"Project":"gpt/requirements.txt","NeededBy":"job lr","SharedWith":"image mine:1","Sizes":{"h1":189000000}}]}}`)
+	clitest.WantWords(t, g.Types(t, "system df --by item").Stdout, "CREATED   PROJECT                KEPT BY\n", "gpt/requirements.txt   job lr, image mine:1\n")
+
+	shown := g.ShowsOnTerminal(t, "system", "df", "--by", "item")
+	clitest.WantWords(t, shown, "packages.ddocker/bob:d22e727b0fd20cb6", "gpt/requirements.txt", "kept by job lr, image mine:1")
+	for line := range strings.SplitSeq(shown, "\n") {
+		if len(line) > 80 {
+			t.Errorf("too wide: %s", line)
+		}
+	}
+}
+
 func TestDiskUsageSaysWhatItDoesNotList(t *testing.T) {
 	g := clitest.NewAgent(t)
 	g.Answers("GET /system/df", http.StatusOK, `{"Ddocker":{"Rows":[{"Host":"h1","Volumes":1000}],"Space":[{"Host":"h1","Total":9000,"Shortage":"space"}]}}`)

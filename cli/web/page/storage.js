@@ -8,6 +8,7 @@ import { manages, redraw, state, tell } from './state.js';
 
 const pageLength = 50; // rows before "Show more"
 const removalsAtOnce = 8;
+const largeCode = 100e6; // bytes from which an image of code is listed unasked
 
 const kinds = ['container', 'job', 'volume', 'image', 'dataset', 'backup', 'volume backup'];
 
@@ -100,8 +101,9 @@ function chooseVersion(item) {
 function itemRow({ item, bytes }) {
   const label = `Remove ${item.Kind} ${item.Name}`;
   return h('li', { key: item.Kind + item.ID, 'data-item': `${item.Kind} ${item.Name}` },
-    h('div.grow', h('b', item.Name), ' ', badge(item.Kind), ' ', state.now.Admin && (item.Owner ? person(item.Owner) : badge('no owner')),
-      h('p.soft', facts(describeVersions(item), hostsOf(item), describeAge(item), item.Shared && `shares another ${size(item.Shared)}`, item.NeededBy && 'needed by ' + item.NeededBy)),
+    h('div.grow', h('b', item.Project || item.Name), ' ', badge(item.Project ? 'environment' : item.Kind), ' ', state.now.Admin && (item.Owner ? person(item.Owner) : badge('no owner')),
+      h('p.soft', facts(item.Project && item.Name, describeVersions(item), hostsOf(item), describeAge(item), item.Shared && `shares another ${size(item.Shared)}`,
+        item.NeededBy && 'needed by ' + item.NeededBy, item.SharedWith && 'shares layers with ' + item.SharedWith)),
       chooseVersion(item)),
     h('span.when', bytes < 0 ? 'size unknown' : size(bytes)),
     h('div.action', item.Removals || item.chosen
@@ -157,7 +159,7 @@ export function storagePage(firstHost = '') {
 
   function matches(item) {
     if (filter.kind && item.Kind !== filter.kind || filter.host && !Object.hasOwn(item.Sizes, filter.host)) return false;
-    return filter.words.toLowerCase().split(' ').every(word => `${item.Name} ${item.Owner}`.toLowerCase().includes(word));
+    return filter.words.toLowerCase().split(' ').every(word => `${item.Name} ${item.Owner} ${item.Project ?? ''}`.toLowerCase().includes(word));
   }
 
   function items(hosts) {
@@ -166,7 +168,7 @@ export function storagePage(firstHost = '') {
     const total = h('span.soft.grow', facts(count(matching.length, 'item'), size(sum(matching, row => Math.max(0, row.bytes)))));
 
     // Each edited submit leaves an image.
-    const rows = matching.filter(row => showsCode || !isCode(row.item));
+    const rows = matching.filter(row => showsCode || !isCode(row.item) || row.bytes >= largeCode);
     const showCode = () => {
       showsCode = true;
       redraw();
