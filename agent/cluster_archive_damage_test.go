@@ -136,3 +136,10 @@ func TestDamagedCodeIsNamed(t *testing.T) {
 		}
 	})
 }
+
+func TestDamagedChangesAreNamed(t *testing.T) {
+	withArchivedCodeOf(t, (*member).sendChanges, func(s *archivedCode) {
+		s.holder.damage(s.holder.placement("train").Container, "../../code/"+strings.TrimPrefix(s.id, "sha256:")+"/changes.tar")
+		s.wantSaid(fmt.Sprint(s.as("kim", http.MethodPost, "/ddocker/queue/train/join")), "changes.tar")
+	})
+}

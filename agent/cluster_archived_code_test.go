@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"net/http"
@@ -26,6 +27,24 @@ type archivedCode struct {
 
 func withArchivedCode(t *testing.T, test func(s *archivedCode)) {
 	t.Helper()
+	withArchivedCodeOf(t, (*member).sendCode, test)
+}
+
+// sendChanges is sendCode for a directory that was sent before, with another digit.
+func (h *member) sendChanges(user, base, digit string) string {
+	h.of.t.Helper()
+	h.sendCode(user, base, "0")
+	whole, _ := h.of.packCode(base, "0")
+	query, layer := h.of.packCode(base, digit)
+	query["whole"], query["files"] = whole["digest"], query["digest"]
+
+	var made protocol.CodeImage
+	h.of.must(nil, h.send(h.of.soon(), user, http.MethodPost, protocol.PathCode+"?"+query.Encode(), bytes.NewReader(layer), &made))
+	return made.Name
+}
+
+func withArchivedCodeOf(t *testing.T, send func(h *member, user, base, digit string) string, test func(s *archivedCode)) {
+	t.Helper()
 	inWorld(t, 2, func(_ *testing.T, w *world) {
 		w.admitUsers("kim", "bob")
 		w.found()
@@ -41,7 +60,7 @@ func withArchivedCode(t *testing.T, test func(s *archivedCode)) {
 		w.must(h.dockerOf("kim").ContainerCommit(w.soon(), "draft", container.CommitOptions{Reference: "env:1"}))
 		w.must(nil, h.ask(http.MethodDelete, "/containers/draft", nil))
 
-		s := &archivedCode{world: w, name: h.sendCode("kim", "env:1", "a")}
+		s := &archivedCode{world: w, name: send(h, "kim", "env:1", "a")}
 		w.must(h.create(w.soon(), wanted{name: "train", user: "kim", gpus: 1, image: s.name, labels: protocol.LabelJob + "=train"}))
 		w.wantAttempt("train", 1, "a")
 		s.id, s.holder = h.names()[s.name], w.holderOf("train")
@@ -167,16 +186,18 @@ func TestArchivedCodeComesBackWithItsIDNameAndOwner(t *testing.T) {
 			s.want("the code that needs no upload", found.Name, s.name)
 		},
 	} {
-		t.Run(what, func(t *testing.T) {
-			withArchivedCode(t, func(s *archivedCode) {
-				use(s)
-				time.Sleep(time.Second)
-				i := ledger.See(s.other.inside().Log, func(l *ledger.Ledger) *ledger.Image { return l.Image(s.name) })
-				if i == nil || i.ID != s.id || i.Owner != "kim" {
-					s.t.Errorf("the code is %+v", i)
-				}
+		for form, send := range map[string]func(*member, string, string, string) string{"whole": (*member).sendCode, "changes": (*member).sendChanges} {
+			t.Run(what+", "+form, func(t *testing.T) {
+				withArchivedCodeOf(t, send, func(s *archivedCode) {
+					use(s)
+					time.Sleep(time.Second)
+					i := ledger.See(s.other.inside().Log, func(l *ledger.Ledger) *ledger.Image { return l.Image(s.name) })
+					if i == nil || i.ID != s.id || i.Owner != "kim" || i.HasChanges != (form == "changes") {
+						s.t.Errorf("the code is %+v", i)
+					}
+				})
 			})
-		})
+		}
 	}
 }
 

@@ -35,7 +35,7 @@ func (a *Images) checkSource(c *fleet.Call, ref string) error {
 	if wire.IsUnknown(err) { // the builder would not pull it, because its engine has the name
 		return wire.Forbidden(`image %[1]s is none that you can use: if a registry has it, run "docker pull %[1]s" first`, ref)
 	}
-	return err
+	return cmp.Or(err, a.refuseBaseWithChanges(ref))
 }
 
 // isYetToCome reports whether a name is claimed, and no engine has reported it.

@@ -144,16 +144,15 @@ func (k *buildKitCall) checkPart(definition, inputs, frontend, options rpc.Field
 // denyHiddenImages lets BuildKit refuse the images that the caller may not read, whichever frontend asks for them. The last rule
 // that matches counts, and it is applied again after a rule of the client's has replaced a source.
 func (k *buildKitCall) denyHiddenImages() error {
+	for _, name := range k.listNamesWithChanges() {
+		k.deny(`^docker-image[^:]*://` + regexp.QuoteMeta(name))
+	}
 	if k.Who(k.c).Admin() {
 		return nil
 	}
 
 	k.findPublicPulls(k.c)
-	selector := rpc.Message{}.WithText(selectorText, k.matchHiddenImages(k.c)).WithCount(selectorType, selectsByPattern)
-	rule := rpc.Message{}.WithCount(ruleAction, actionDeny).WithList(ruleSelector, selector)
-	policy := k.request.Part(solvePolicy)
-	policy = policy.WithCount(policyVersion, 1).WithList(policyRules, append(policy.List(policyRules), rule)...)
-	k.request = k.request.WithList(solvePolicy, policy)
+	k.deny(k.matchHiddenImages(k.c))
 	if k.request.Text(solveFrontend) == "" {
 		return nil // the steps pass solvePart
 	}
@@ -163,6 +162,15 @@ func (k *buildKitCall) denyHiddenImages() error {
 		return err
 	}
 	return k.refuseUnchecked(k.c, k.Cfg.Self, "its Docker Engine is older than 24", "use docker build with buildx")
+}
+
+// deny adds a rule against the sources that match a regular expression to the request's policy.
+func (k *buildKitCall) deny(pattern string) {
+	selector := rpc.Message{}.WithText(selectorText, pattern).WithCount(selectorType, selectsByPattern)
+	rule := rpc.Message{}.WithCount(ruleAction, actionDeny).WithList(ruleSelector, selector)
+	policy := k.request.Part(solvePolicy)
+	policy = policy.WithCount(policyVersion, 1).WithList(policyRules, append(policy.List(policyRules), rule)...)
+	k.request = k.request.WithList(solvePolicy, policy)
 }
 
 // deniedSource matches BuildKit's words for the effect of the policy.

@@ -31,10 +31,11 @@ const (
 
 var codeCommit = regexp.MustCompile(`^([0-9a-f]{40,64}(-dirty)?)?$`)
 
-// codeImage is the image that has a user's directory as one layer on top of a base.
+// codeImage is the image that has a user's directory on top of a base.
 type codeImage struct {
 	protocol.CodeImage
 
+	files     string // identifies the base and the directory, whichever layers have it
 	base      ledger.FoundImage
 	extension image.Extension // without its Content
 }
@@ -51,6 +52,11 @@ func (a *Images) readCodeImage(c *fleet.Call) (*codeImage, error) {
 		return nil, &wire.StatusError{Status: http.StatusRequestEntityTooLarge, Message: fmt.Sprintf(
 			"the code directory is too large: the limit is %s, and it has %s: list the files that jobs do not need in .ddockerignore", units.HumanSize(MaxCodeLayer), units.HumanSize(float64(size)))}
 	}
+	files, whole, err := readChanges(query)
+	if err != nil {
+		return nil, err
+	}
+
 	ref = a.ResolveHostPrefix(c, ref)
 	base, err := a.FindPublished(c.Context(), ref)
 	if err == nil && !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.HasMemberWithCode(user, base.ID) }) {
@@ -59,12 +65,15 @@ func (a *Images) readCodeImage(c *fleet.Call) (*codeImage, error) {
 	if err != nil {
 		return nil, err
 	}
-	name := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.CodeName(user, base.ID+" "+diffID+" "+commit) })
+	files = base.ID + " " + files + " " + commit
+	name := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.CodeName(user, files) })
 	return &codeImage{
 		CodeImage: protocol.CodeImage{Name: name, BaseID: base.ID},
+		files:     files,
 		base:      base,
 		extension: image.Extension{
-			Base: base.ID, DiffID: diffID, Size: size, Step: "ddocker submit", Labels: map[string]string{labelCodeUser: user, protocol.LabelCodeCommit: commit},
+			Base: base.ID, DiffID: diffID, Size: size, Whole: whole, Step: image.StepCode,
+			Labels: map[string]string{labelCodeUser: user, protocol.LabelCodeCommit: commit},
 		},
 	}, nil
 }
@@ -125,6 +134,9 @@ func (a *Images) restoreCode(ctx context.Context, members []*ledger.Placement) e
 // chooseCodeHost returns the node that makes the image. It prefers open hosts, and of these a host with room.
 func (a *Images) chooseCodeHost(c *fleet.Call, code *codeImage) (string, error) {
 	able, err := a.Copies(c.Context(), code.base, c.URL.Query().Get("fromImage"))
+	if err == nil && code.extension.Whole != nil {
+		able, err = a.keepHoldersOfWhole(c, code, able)
+	}
 	if err != nil {
 		return "", err
 	}
@@ -174,15 +186,23 @@ func (a *Images) makeCode(c *fleet.Call, code *codeImage) error {
 		code.extension.Labels[protocol.LabelCodeBase], code.extension.Labels[protocol.LabelCodeBaseID] = "", ""
 	}
 
+	if whole := code.extension.Whole; whole != nil {
+		whole.Image = a.findWhole(c, whole.DiffID, a.Cfg.Self)
+	}
+
 	code.extension.Content = c.Body
 	id, err := a.Cfg.Images.Extend(c.Context(), code.extension)
 	switch {
 	case errors.Is(err, image.ErrWrongLayer):
 		return wire.Invalid("%s: send it again", image.ErrWrongLayer)
+	case errors.Is(err, image.ErrNeedsWhole):
+		return refuseChanges(err)
 	case err != nil:
 		err = fmt.Errorf("add the directory to image %s on host %s: %w", cmp.Or(code.base.Name, ledger.Short(code.base.ID)), a.Cfg.Name, err)
 	default:
-		err = a.fulfil(c.Context(), ledger.Claim{Name: code.Name, Owner: a.Who(c).Name}, ledger.Image{ID: id}, nil)
+		code.Name = a.nameCode(c, code, id)
+		made := ledger.Image{ID: id, HasChanges: code.extension.Whole != nil}
+		err = a.fulfil(c.Context(), ledger.Claim{Name: code.Name, Owner: a.Who(c).Name}, made, nil)
 	}
 	if err != nil {
 		a.dropUnnamed(c.Context(), id)

@@ -139,6 +139,9 @@ func (a *Images) save(w http.ResponseWriter, c *fleet.Call) error {
 	if err != nil {
 		return err
 	}
+	if isServed, err := a.saveFlat(w, c, node, found); isServed || err != nil {
+		return err
+	}
 	for i, f := range found {
 		query["names"][i] = f.ID
 		if f.Name != "" {
@@ -306,6 +309,13 @@ func (a *Images) tag(w http.ResponseWriter, c *fleet.Call) error {
 	}
 	if len(a.Holders(found.ID)) == 0 {
 		return ledger.NoImage(c.Ref)
+	}
+	changes, err := a.findChanges(c.Context(), found)
+	if err != nil {
+		return err
+	}
+	if changes != "" {
+		return a.tagFlat(w, c, found, changes, name)
 	}
 
 	if err = a.Cfg.Log.Read(c.Context()); err == nil { // another image may have got the name a moment ago

@@ -13,6 +13,7 @@ import (
 // imageFacts are the parts of an image's inspection that say whose files it has.
 type imageFacts struct {
 	Config struct{ Labels map[string]string }
+	RootFS struct{ Layers []string }
 }
 
 // readFacts returns the facts of an image on a node.

@@ -121,6 +121,9 @@ type Images interface {
 	Fetches() []protocol.Fetch
 	// Extend makes an image without a name: see [image.Mover.Extend].
 	Extend(ctx context.Context, e image.Extension) (id string, err error)
+	// Flatten makes an image without a name and without a layer of changes, and SaveFlat writes such images: see [image.Mover.Flatten].
+	Flatten(ctx context.Context, f image.Flat) (id string, err error)
+	SaveFlat(ctx context.Context, w io.Writer, images []image.Flat) error
 	// CompareCode compares the files of a member on this host with the directory that was sent.
 	CompareCode(ctx context.Context, p *ledger.Placement) (map[string]protocol.SentFile, error)
 	// NameImage gives an image of this engine a name of the cluster. The image's ID may be the

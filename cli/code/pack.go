@@ -5,6 +5,8 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"crypto/sha256"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -41,12 +43,17 @@ var foreignMagic = []string{"\xcf\xfa\xed\xfe", "\x64\x86", "!<arch>\n"}
 type Layer struct {
 	*io.SectionReader
 	Digest string // "sha256:…"
-	Files  int    // how many it has, and the bytes of their contents
-	Bytes  int64
+	Whole  string // if the layer has only changes, the digest of the layer below it
+	// Identity is a digest that is the same for the same files in the same order, whichever layers have them.
+	Identity string
+	Files    int // how many the tree has, and the bytes of their contents
+	Bytes    int64
 	// Warnings are sentences about files that were removed before they were read.
 	Warnings []string
 
-	file *os.File
+	file         *os.File
+	entries      []entry
+	hasRealTimes bool
 }
 
 // Close removes the temporary file.
@@ -57,18 +64,30 @@ func (l *Layer) Close() {
 
 // Pack reads the files into a layer that replaces [Dir]. They belong to root, and everybody may write to them,
 // because a container may run as any user.
-func (t *Tree) Pack(ctx context.Context) (*Layer, error) {
-	file, err := os.CreateTemp("", "ddocker-code-")
+func (t *Tree) Pack(ctx context.Context) (*Layer, error) { return t.packUnknown(ctx, nil) }
+
+// packUnknown is Pack, but leaves out the files that have the stamps of known entries. It only lists their entries.
+func (t *Tree) packUnknown(ctx context.Context, known map[string]*entry) (*Layer, error) {
+	p, err := startLayer()
 	if err != nil {
-		return nil, explainTemporary(err)
+		return nil, err
 	}
-	os.Remove(file.Name()) // where that works for an open file, nothing stays if the program is killed
-	p := newPacker(file)
+	p.known = known
 	if err := p.pack(ctx, t); err != nil {
 		p.Close()
 		return nil, err
 	}
 	return p.Layer, nil
+}
+
+// startLayer returns the packer of a new temporary file.
+func startLayer() (*packer, error) {
+	file, err := os.CreateTemp("", "ddocker-code-")
+	if err != nil {
+		return nil, explainTemporary(err)
+	}
+	_ = os.Remove(file.Name()) // where that works for an open file, nothing stays if the program is killed
+	return newPacker(file), nil
 }
 
 func explainTemporary(err error) error {
@@ -83,6 +102,8 @@ type packer struct {
 	buffer  []byte
 	system  platform.System
 	times   *timetable
+	known   map[string]*entry
+	survey  *survey
 }
 
 func newPacker(file *os.File) *packer {
@@ -97,8 +118,24 @@ func (p *packer) Write(data []byte) (int, error) {
 }
 
 func (p *packer) pack(ctx context.Context, t *Tree) error {
-	p.system, p.times = t.system, t.planTimes(ctx)
-	err := p.writeEntries(ctx, t)
+	p.survey = t.survey(ctx, p.known)
+	p.system, p.times = t.system, t.planTimes(p.survey)
+	if err := p.finish(p.writeEntries(ctx, t)); err != nil {
+		return err
+	}
+
+	onDisk, identity := p.times.reverse(), digest.SHA256.Digester()
+	for i, e := range p.entries {
+		p.entries[i].OnDisk = onDisk[e.At]
+		line := append(append(append(p.buffer[:0], e.Name...), 0), e.Sum...)
+		identity.Hash().Write(binary.BigEndian.AppendUint64(line, uint64(e.At)))
+	}
+	p.Identity, p.hasRealTimes = identity.Digest().String(), p.times.isReal
+	return nil
+}
+
+// finish ends the archive, unless its entries have failed with err.
+func (p *packer) finish(err error) error {
 	if err == nil {
 		err = tar.NewWriter(p).Close()
 	}
@@ -160,16 +197,24 @@ func newHeader(kind byte, name string, mode int64, at time.Time) *tar.Header {
 // writeEntry appends one entry. It returns io.ErrUnexpectedEOF if the content is shorter than the header says.
 // Each entry has a tar.Writer of its own, so that a failed one can be taken back.
 func (p *packer) writeEntry(h *tar.Header, content io.Reader) error {
-	w := tar.NewWriter(p)
-	if err := w.WriteHeader(h); err != nil || h.Size == 0 {
+	start, w, sum := p.written, tar.NewWriter(p), sha256.New()
+	if err := w.WriteHeader(h); err != nil {
 		return err
 	}
-	if n, err := io.CopyBuffer(w, io.LimitReader(content, h.Size), p.buffer); err != nil {
+	sum.Write(fmt.Appendf(p.buffer[:0], "%c %o %q", h.Typeflag, h.Mode, h.Linkname))
+	if n, err := io.CopyBuffer(w, io.TeeReader(io.LimitReader(content, h.Size), sum), p.buffer); err != nil {
 		return err
 	} else if n < h.Size {
 		return io.ErrUnexpectedEOF
 	}
-	return w.Flush()
+	if err := w.Flush(); err != nil {
+		return err
+	}
+
+	e := entry{Name: h.Name, At: h.ModTime.UnixNano(), Bytes: h.Size, offset: start, size: p.written - start}
+	e.Sum = string(sum.Sum(p.buffer[:0]))
+	p.entries = append(p.entries, e)
+	return nil
 }
 
 // writeFile appends a file, and reports whether it stayed the same while it was read.
@@ -179,7 +224,16 @@ func (p *packer) writeFile(ctx context.Context, root string, f File) (settled bo
 		h.Linkname = filepath.ToSlash(f.Link)
 		return true, p.writeEntry(h, nil)
 	}
-	start := p.written
+	if old := p.survey.unchanged[f.Path]; old != nil {
+		e := entry{Name: old.Name, Sum: old.Sum, Bytes: old.Bytes, At: p.times.translate(time.Unix(0, old.Stamp.Modified)).UnixNano()}
+		if old.OnDisk == alwaysOldest {
+			e.At = p.times.oldest.UnixNano()
+		}
+		p.entries, p.Bytes = append(p.entries, e), p.Bytes+e.Bytes
+		return true, nil
+	}
+
+	start, entries := p.written, len(p.entries)
 	for try := 1; ; try++ {
 		size, settled, err := p.copyFile(ctx, filepath.Join(root, f.Path), f)
 		if errors.Is(err, io.ErrUnexpectedEOF) { // it has shrunk
@@ -189,6 +243,7 @@ func (p *packer) writeFile(ctx context.Context, root string, f File) (settled bo
 			p.Bytes += size
 			return settled, err
 		}
+		p.entries = p.entries[:entries]
 		if err := p.out.Flush(); err != nil {
 			return false, err
 		}
@@ -242,5 +297,12 @@ func (p *packer) copyFile(ctx context.Context, name string, f File) (size int64,
 		return 0, false, err
 	}
 	after, err := file.Stat()
-	return h.Size, err == nil && after.Size() == before.Size() && after.ModTime().Equal(before.ModTime()), err
+	if err != nil {
+		return h.Size, false, err
+	}
+	if stamp := p.survey.stamps[f.Path]; stamp.Changed < p.survey.quiet && stamp == p.survey.stampOf(name, after) {
+		last := &p.entries[len(p.entries)-1]
+		last.Stamp, last.Source = stamp, p.survey.sources[f.Path]
+	}
+	return h.Size, after.Size() == before.Size() && after.ModTime().Equal(before.ModTime()), nil
 }

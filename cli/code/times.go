@@ -1,15 +1,11 @@
 package code
 
 import (
-	"context"
-	"hash/crc32"
-	"io"
 	"os"
 	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"syscall"
 	"time"
 )
 
@@ -28,35 +24,30 @@ type timetable struct {
 	times          map[int64]time.Time // by the nanoseconds on the disk
 	oldest, newest time.Time           // before and after all of those
 	hasDirs        bool
+	isReal         bool // the times are those on the disk, as far as the order allows
 }
 
 // planTimes returns the tree's timetable. It depends only on the order and on the contents, so that a copy of the tree gives the same
 // layer. The exception is a build that also sees mounted files: an edited source must be newer than an earlier job's product there.
-func (t *Tree) planTimes(ctx context.Context) *timetable {
+func (t *Tree) planTimes(files *survey) *timetable {
 	isBuilt := slices.ContainsFunc(t.Files, func(f File) bool { return buildFile.MatchString(path.Base(f.Path)) })
 	isReal := isBuilt && t.MeetsMounts
 
 	// Editors and ignored files change the times of directories, so those count only where a rule may depend on them.
-	var names []string
+	onDisk := files.times
 	if isBuilt {
-		names = slices.Clone(t.dirs)
-	}
-	for _, f := range t.Files {
-		names = append(names, f.Path)
-	}
-
-	var onDisk []time.Time
-	for _, name := range names {
-		if info, err := os.Lstat(filepath.Join(t.Root, name)); err == nil { // errors show when the file is copied
-			onDisk = append(onDisk, info.ModTime())
+		for _, name := range t.dirs {
+			if info, err := os.Lstat(filepath.Join(t.Root, name)); err == nil {
+				onDisk = append(onDisk, info.ModTime())
+			}
 		}
 	}
 	slices.SortFunc(onDisk, func(a, b time.Time) int { return b.Compare(a) })
 
-	table := &timetable{times: map[int64]time.Time{}, newest: time.Now(), hasDirs: isBuilt}
+	table := &timetable{times: map[int64]time.Time{}, newest: time.Now(), hasDirs: isBuilt, isReal: isReal}
 	if !isReal {
 		// Python takes a cached module for valid if its source has the same time and size, so an edit must move the times.
-		table.newest = time.Unix(fixedTime-int64(t.sumPython(ctx)>>3), 0) // by at most 17 years
+		table.newest = time.Unix(fixedTime-int64(files.python>>3), 0) // by at most 17 years
 	}
 
 	at := table.newest
@@ -77,28 +68,21 @@ func (t *Tree) planTimes(ctx context.Context) *timetable {
 	return table
 }
 
-// sumPython returns a checksum of the Python sources. Errors show when a file is copied.
-func (t *Tree) sumPython(ctx context.Context) uint32 {
-	sum, buffer := crc32.NewIEEE(), make([]byte, 64<<10)
-	for _, f := range t.Files {
-		if path.Ext(f.Path) != ".py" || f.Link != "" || ctx.Err() != nil {
-			continue
-		}
-		if file, err := os.OpenFile(filepath.Join(t.Root, f.Path), os.O_RDONLY|syscall.O_NONBLOCK, 0); err == nil {
-			_, _ = io.WriteString(sum, f.Path)
-			_, _ = io.CopyBuffer(sum, io.LimitReader(file, 1<<30), buffer)
-			file.Close()
-		}
-	}
-	return sum.Sum32()
-}
-
 // translate returns the time in the layer. A file that has changed since the plan is the newest.
 func (table *timetable) translate(onDisk time.Time) time.Time {
 	if at, isPlanned := table.times[onDisk.UnixNano()]; isPlanned {
 		return at
 	}
 	return table.newest
+}
+
+// reverse returns the times on the disk by those in the layer, both in nanoseconds.
+func (table *timetable) reverse() map[int64]int64 {
+	onDisk := map[int64]int64{table.oldest.UnixNano(): alwaysOldest, table.newest.UnixNano(): alwaysNewest}
+	for own, at := range table.times {
+		onDisk[at.UnixNano()] = own
+	}
+	return onDisk
 }
 
 // lookUp is translate for a link or a directory.

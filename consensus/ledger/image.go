@@ -18,6 +18,8 @@ type Image struct {
 	Owner string `json:"owner,omitempty"`
 	// Layers are the image's layers, the lowest first. Empty if no node could list them.
 	Layers []Layer `json:"layers,omitempty"`
+	// HasChanges says of code that it is two layers: a whole one, and the changes to that.
+	HasChanges bool `json:"hasChanges,omitempty"`
 	// Node is where the image was made or is being made.
 	Node    string    `json:"node,omitempty"`
 	Created time.Time `json:"created"` // the leader's time when the name was taken or renewed

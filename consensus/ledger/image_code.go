@@ -42,6 +42,15 @@ func (l *Ledger) CodeName(owner, content string) string {
 // IsCodeName reports whether a name has the form of [Ledger.CodeName].
 func IsCodeName(name string) bool { return codeName.MatchString(name) }
 
+// CodeLayers returns those layers of a code image that have the submitted directory, the whole one first.
+func (i *Image) CodeLayers() []Layer {
+	count := 1
+	if i.HasChanges {
+		count = 2
+	}
+	return i.Layers[max(0, len(i.Layers)-count):]
+}
+
 // BaseName returns the name that keeps the image of an [Archived.Base] in its engines. The name has no owner, and is not shared.
 func (l *Ledger) BaseName(id string) string {
 	for try := 0; ; try++ {

@@ -48,11 +48,12 @@ func (l *Ledger) markUsed(ids ...string) {
 
 // markBaseUsed marks the images to which a submitted directory has added its layer. No placement names them.
 func (l *Ledger) markBaseUsed(code *Image) {
-	if !IsCodeName(code.Name) || len(code.Layers) < 2 {
+	below := len(code.Layers) - len(code.CodeLayers())
+	if !IsCodeName(code.Name) || below == 0 {
 		return
 	}
 
-	top := code.Layers[len(code.Layers)-2].Chain
+	top := code.Layers[below-1].Chain
 	for _, i := range l.images {
 		if len(i.Layers) > 0 && i.Layers[len(i.Layers)-1].Chain == top {
 			l.markUsed(i.ID)

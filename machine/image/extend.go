@@ -30,6 +30,7 @@ type Extension struct {
 	Labels  map[string]string // are added to those of the base
 	Env     []string          // likewise, as NAME=VALUE
 	Created time.Time         // zero keeps the time of the base
+	Whole   *Whole            // unless it is nil, the layer has only the changes to this one
 }
 
 // Extend makes an image without a name of a base that this engine has and a layer, and returns its ID. The
@@ -40,10 +41,20 @@ func (m *Mover) Extend(ctx context.Context, e Extension) (id string, err error) 
 	if err != nil {
 		return "", err
 	}
-	im, err := extendImage(base, e)
-	if err != nil {
-		return "", fmt.Errorf("read the configuration of image %s: %w", short(base.ID), err)
+
+	var whole []Layer
+	if e.Whole != nil {
+		found, err := m.findWhole(ctx, base, *e.Whole)
+		if err != nil {
+			return "", err
+		}
+		whole = append(whole, found)
 	}
+	im, err := extendImage(base, e, whole...)
+	if err != nil {
+		return "", fmt.Errorf("extend image %s: %w", short(base.ID), err)
+	}
+
 	missing, err := m.cfg.Backend.Missing(ctx, im)
 	if err != nil {
 		return "", err
@@ -52,12 +63,20 @@ func (m *Mover) Extend(ctx context.Context, e Extension) (id string, err error) 
 	if !slices.Contains(missing, top) {
 		missing = append(missing, top) // to know the digest of another user's layer is not enough to get it
 	}
-	return m.loadExtended(ctx, im, missing, e)
+	return m.loadMade(ctx, im, missing, e.Base, func(l Layer, w io.Writer) error {
+		switch {
+		case l.DiffID == e.DiffID:
+			return copyVerified(w, e)
+		case len(whole) > 0 && l.DiffID == whole[0].DiffID: // so far it is on another base
+			return m.copyLayer(ctx, w, e.Whole.Image, whole[0])
+		}
+		return m.copyLayer(ctx, w, e.Base, l)
+	})
 }
 
-// loadExtended loads an image whose missing layers are in the extension or in its base. Its results are those of Extend.
-func (m *Mover) loadExtended(ctx context.Context, im *Image, missing []Layer, e Extension) (id string, err error) {
-	space, err := m.allow(ctx, im.ID, missing, disk.ForCode, e.Base)
+// loadMade loads an image that is made on this host, of the image from and of the layers that body writes. Its results are those of Extend.
+func (m *Mover) loadMade(ctx context.Context, im *Image, missing []Layer, from string, body func(Layer, io.Writer) error) (id string, err error) {
+	space, err := m.allow(ctx, im.ID, missing, disk.ForCode, from)
 	if err != nil {
 		return "", err
 	}
@@ -65,12 +84,7 @@ func (m *Mover) loadExtended(ctx context.Context, im *Image, missing []Layer, e 
 	archive, w := io.Pipe()
 	packed := make(chan error, 1)
 	go func() {
-		err := m.cfg.Backend.Pack(ctx, w, im, missing, func(l Layer, w io.Writer) error {
-			if l.DiffID == e.DiffID {
-				return copyVerified(w, e)
-			}
-			return m.copyLayer(ctx, w, e.Base, l)
-		})
+		err := m.cfg.Backend.Pack(ctx, w, im, missing, body)
 		w.CloseWithError(err)
 		packed <- err
 	}()
@@ -97,6 +111,26 @@ func copyVerified(w io.Writer, e Extension) error {
 	return err
 }
 
+// openerOf opens the layers of one of the engine's images by their DiffIDs, wherever another image has them.
+func (m *Mover) openerOf(ctx context.Context, im *Image) OpenLayer {
+	return func(l Layer) (io.ReadCloser, error) {
+		if at := slices.IndexFunc(im.Layers, func(own Layer) bool { return own.DiffID == l.DiffID }); at >= 0 {
+			l = im.Layers[at]
+		}
+		return m.cfg.Backend.Open(ctx, im.ID, l.Chain, 0)
+	}
+}
+
+// copy writes a layer, and verifies it.
+func (open OpenLayer) copy(l Layer, w io.Writer) error {
+	content, err := open(l)
+	if err != nil {
+		return err
+	}
+	defer content.Close()
+	return copyVerified(w, Extension{DiffID: l.DiffID, Size: l.Size, Content: content})
+}
+
 // copyLayer copies a layer of the engine's own, for an engine that loads only whole images.
 func (m *Mover) copyLayer(ctx context.Context, w io.Writer, id string, l Layer) error {
 	r, err := m.cfg.Backend.Open(ctx, id, l.Chain, 0)
@@ -108,15 +142,15 @@ func (m *Mover) copyLayer(ctx context.Context, w io.Writer, id string, l Layer) 
 	return err
 }
 
-// extendImage returns the base with the extension. The rest of its configuration stays.
-func extendImage(base *Image, e Extension) (*Image, error) {
-	var top map[string]any
-	in := json.NewDecoder(bytes.NewReader(base.Config))
-	in.UseNumber()
-	if err := in.Decode(&top); err != nil || top == nil {
-		return nil, cmp.Or(err, errors.New("it is empty"))
+// extendImage returns the base with the extension, and with the whole layer if the extension has changes. The rest of its
+// configuration stays.
+func extendImage(base *Image, e Extension, whole ...Layer) (*Image, error) {
+	top, err := decodeConfig(base)
+	if err != nil {
+		return nil, err
 	}
 	labels := ensureObject(ensureObject(top, "config"), "Labels")
+	delete(labels, LabelChanges)
 	for key, value := range e.Labels {
 		labels[key] = value
 	}
@@ -125,28 +159,67 @@ func extendImage(base *Image, e Extension) (*Image, error) {
 		top["created"] = e.Created.UTC()
 	}
 
-	below := base.Layers
-	if history, _ := top["history"].([]any); len(history) > 0 { // a history has a step for each layer, or none
-		if last, _ := history[len(history)-1].(map[string]any); last["created_by"] == e.Step && len(below) > 0 {
-			history, below = history[:len(history)-1], below[:len(below)-1]
-		}
-		top["history"] = append(history, map[string]any{"created": top["created"], "created_by": e.Step})
+	steps := []string{e.Step}
+	if len(whole) > 0 {
+		steps, labels[LabelChanges] = append(steps, stepChanges), e.DiffID
 	}
+
+	history, _ := top["history"].([]any) // it has a step for each layer, or none
+	replaced := 0
+	switch hasChanges := len(base.CodeLayers()) > 1; {
+	case hasChanges && e.Step != StepCode:
+		return nil, ErrHasChanges
+	case hasChanges:
+		replaced = 2
+	case len(history) > 0 && len(base.Layers) > 0 && isStep(history[len(history)-1], e.Step):
+		replaced = 1
+	}
+
+	if len(history) > 0 {
+		history = history[:max(0, len(history)-replaced)]
+		for _, step := range steps {
+			history = append(history, map[string]any{"created": top["created"], "created_by": step})
+		}
+		top["history"] = history
+	}
+	return encodeConfig(top, slices.Concat(base.Layers[:len(base.Layers)-replaced], whole, []Layer{{DiffID: e.DiffID, Size: e.Size}}))
+}
+
+// isStep reports whether an entry of an image's history has this text.
+func isStep(entry any, step string) bool {
+	fields, _ := entry.(map[string]any)
+	return fields["created_by"] == step
+}
+
+// decodeConfig returns an image's configuration with all its fields, and with its numbers as they are written.
+func decodeConfig(im *Image) (top map[string]any, err error) {
+	in := json.NewDecoder(bytes.NewReader(im.Config))
+	in.UseNumber()
+	if err := in.Decode(&top); err != nil || top == nil {
+		return nil, fmt.Errorf("read its configuration: %w", cmp.Or(err, errors.New("it is empty")))
+	}
+	return top, nil
+}
+
+// encodeConfig returns the image of a configuration with other layers, which need no chains.
+func encodeConfig(top map[string]any, layers []Layer) (*Image, error) {
 	var diffIDs []string
-	for _, l := range below {
+	for _, l := range layers {
 		diffIDs = append(diffIDs, l.DiffID)
 	}
-	top["rootfs"] = map[string]any{"type": "layers", "diff_ids": append(diffIDs, e.DiffID)}
+	top["rootfs"] = map[string]any{"type": "layers", "diff_ids": diffIDs}
 	text, err := json.Marshal(top)
 	if err != nil {
 		return nil, err
 	}
+
 	im, err := ParseConfig(text)
 	if err != nil {
 		return nil, err
 	}
-	copy(im.Layers, below)
-	im.Layers[len(below)].Size = e.Size
+	for i, l := range layers {
+		im.Layers[i].Size = l.Size
+	}
 	return im, nil
 }
 

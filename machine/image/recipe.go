@@ -12,13 +12,13 @@ import (
 // Recipe makes an image of what this host has, without a transfer.
 type Recipe struct {
 	Image *Image
-	// From is the ID of an image of this engine that has the layers. The top layer may come from OpenTop instead.
-	From    string
-	OpenTop func() (io.ReadCloser, error)
+	// From is the ID of an image of this engine that has the layers. Its [Image.CodeLayers] may come from OpenCode instead.
+	From     string
+	OpenCode OpenLayer
 }
 
-// BaseOf returns an image that has all layers of another but the top one, and none of its settings. Extensions of one image
-// have the same base on all hosts. The ledger stores its ID, so the result must be the same in every release.
+// BaseOf returns an image that has all layers of another but those of its code, and none of its settings. Extensions of one
+// image have the same base on all hosts. The ledger stores its ID, so the result must be the same in every release.
 func BaseOf(im *Image) (*Image, error) {
 	var config struct {
 		Architecture string `json:"architecture"`
@@ -34,7 +34,7 @@ func BaseOf(im *Image) (*Image, error) {
 	if err := json.Unmarshal(im.Config, &config); err != nil {
 		return nil, fmt.Errorf("read the configuration of image %s: %w", short(im.ID), err)
 	}
-	config.RootFS.DiffIDs = config.RootFS.DiffIDs[:max(0, len(config.RootFS.DiffIDs)-1)]
+	config.RootFS.DiffIDs = config.RootFS.DiffIDs[:len(im.Layers)-len(im.CodeLayers())]
 
 	text, err := json.Marshal(config)
 	if err != nil {
@@ -51,15 +51,9 @@ func BaseOf(im *Image) (*Image, error) {
 // Top returns the top layer of an image that has layers.
 func (im *Image) Top() Layer { return im.Layers[len(im.Layers)-1] }
 
-// CopyTop writes the top layer of an image that this engine has, and verifies it.
-func (m *Mover) CopyTop(ctx context.Context, w io.Writer, im *Image) error {
-	top := im.Top()
-	content, err := m.cfg.Backend.Open(ctx, im.ID, top.Chain, 0)
-	if err != nil {
-		return err
-	}
-	defer content.Close()
-	return copyVerified(w, Extension{DiffID: top.DiffID, Size: top.Size, Content: content})
+// CopyLayer writes a layer of an image that this engine has, and verifies it.
+func (m *Mover) CopyLayer(ctx context.Context, w io.Writer, im *Image, l Layer) error {
+	return m.openerOf(ctx, im).copy(l, w)
 }
 
 // restore loads the image of a recipe. The next sweep removes what a failure leaves.
@@ -69,19 +63,14 @@ func (m *Mover) restore(ctx context.Context, r *Recipe) error {
 		return err
 	}
 
-	e, top := Extension{Base: r.From}, r.Image.Top()
-	if r.OpenTop != nil && slices.Contains(missing, top) {
-		content, err := r.OpenTop()
-		if err != nil {
-			return err
-		}
-		defer content.Close()
-		e.DiffID, e.Size, e.Content = top.DiffID, top.Size, content
-	}
-
 	if err := m.journal.write(record{ID: r.Image.ID, Loading: true, Used: time.Now()}); err != nil {
 		return fmt.Errorf("record the load of image %s: %w", short(r.Image.ID), err)
 	}
-	_, err = m.loadExtended(ctx, r.Image, missing, e)
+	_, err = m.loadMade(ctx, r.Image, missing, r.From, func(l Layer, w io.Writer) error {
+		if r.OpenCode != nil && slices.Contains(r.Image.CodeLayers(), l) {
+			return r.OpenCode.copy(l, w)
+		}
+		return m.copyLayer(ctx, w, r.From, l)
+	})
 	return err
 }

@@ -86,6 +86,6 @@ func (n *Images) canRecoverBase(ctx context.Context, p *ledger.Placement) bool {
 
 	return ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool {
 		isHeld := func(id string) bool { return len(l.ImageHolders(id)) > 0 }
-		return slices.ContainsFunc(l.ImagesWithLayer(im.Layers[len(im.Layers)-2].Chain), isHeld)
+		return slices.ContainsFunc(l.ImagesWithLayer(im.Layers[len(im.Layers)-len(im.CodeLayers())-1].Chain), isHeld)
 	})
 }

@@ -13,10 +13,24 @@ import (
 // Extend makes an image of one that this engine has and another layer: see [image.Mover.Extend].
 func (n *Images) Extend(ctx context.Context, e image.Extension) (id string, err error) {
 	n.Cfg.Images.Used(e.Base)
+	if e.Whole != nil {
+		n.Cfg.Images.Used(e.Whole.Image)
+	}
 	if err := n.settleCodeRemovals(ctx); err != nil {
 		return "", err
 	}
 	return n.Cfg.Images.Extend(ctx, e)
+}
+
+// Flatten makes an image without a layer of changes: see [image.Mover.Flatten].
+func (n *Images) Flatten(ctx context.Context, f image.Flat) (id string, err error) {
+	n.Cfg.Images.Used(f.ID)
+	return n.Cfg.Images.Flatten(ctx, f)
+}
+
+// SaveFlat is [image.Mover.SaveFlat].
+func (n *Images) SaveFlat(ctx context.Context, w io.Writer, images []image.Flat) error {
+	return n.Cfg.Images.SaveFlat(ctx, w, images)
 }
 
 // settleCodeRemovals is called before code is loaded. If these are the same files, a pending removal would take the new image.
@@ -31,17 +45,14 @@ func (n *Images) settleCodeRemovals(ctx context.Context) (err error) {
 func (n *Images) OpenCode(ctx context.Context, id string) files.OpenCode {
 	return func() (io.ReadCloser, error) {
 		if dir := n.findCodeDir(ctx, id); dir != "" {
-			return dir.openLayer()
+			return dir.openMerged()
 		}
 
 		im, err := n.Cfg.Library.Image(ctx, id)
 		if err != nil {
 			return nil, err
 		}
-		if len(im.Layers) == 0 {
-			return nil, image.ErrNotFound
-		}
-		return n.Cfg.Library.Open(ctx, id, im.Top().Chain, 0)
+		return image.OpenMerged(im.CodeLayers(), func(l image.Layer) (io.ReadCloser, error) { return n.Cfg.Library.Open(ctx, id, l.Chain, 0) })
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"ddocker/internal/durable"
 	"ddocker/machine/disk"
 	"ddocker/machine/engine/archive"
+	"ddocker/machine/engine/archive/layers"
 	"ddocker/machine/files"
 	"ddocker/machine/image"
 	"ddocker/node/host"
@@ -60,22 +61,51 @@ func (d codeDir) name() string { return filepath.Base(string(d)) }
 
 func (d codeDir) partial() string { return filepath.Join(filepath.Dir(string(d)), dirPartial) }
 
-func (d codeDir) openLayer() (io.ReadCloser, error) {
-	if err := d.check(); err != nil {
-		return nil, err
+// fileOf returns the path of one of an image's [image.Image.CodeLayers].
+func (d codeDir) fileOf(im *image.Image, l image.Layer) string {
+	if l == im.CodeLayers()[0] {
+		return filepath.Join(string(d), fileLayer)
 	}
-	return os.Open(filepath.Join(string(d), fileLayer))
+	return filepath.Join(string(d), layers.FileChanges)
 }
 
-// check compares the layer with its digest. The error is an [archive.CodeError] for damage.
+// opener opens the layers of the directory's image, each after it has passed its check.
+func (d codeDir) opener(im *image.Image) image.OpenLayer {
+	return func(l image.Layer) (io.ReadCloser, error) {
+		if err := checkLayer(d.fileOf(im, l), l); err != nil {
+			return nil, err
+		}
+		return os.Open(d.fileOf(im, l))
+	}
+}
+
+func (d codeDir) openMerged() (io.ReadCloser, error) {
+	im, err := d.readImage()
+	if err != nil {
+		return nil, err
+	}
+	return image.OpenMerged(im.CodeLayers(), d.opener(im))
+}
+
+// check compares the layers with their digests. The error is an [archive.CodeError] for damage.
 func (d codeDir) check() error {
 	im, err := d.readImage()
 	if err != nil {
 		return err
 	}
-	layer, err := os.Open(filepath.Join(string(d), fileLayer))
+	for _, l := range im.CodeLayers() {
+		if err := checkLayer(d.fileOf(im, l), l); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func checkLayer(file string, l image.Layer) error {
+	name := filepath.Base(file)
+	layer, err := os.Open(file)
 	if err != nil {
-		return blame(fileLayer, err)
+		return blame(name, err)
 	}
 	defer layer.Close()
 
@@ -83,10 +113,10 @@ func (d codeDir) check() error {
 	size, err := io.Copy(sum.Hash(), layer)
 	switch {
 	case err != nil:
-		return blame(fileLayer, err)
-	case sum.Digest().String() != im.Top().DiffID:
-		return archive.CodeError(fileLayer)
-	case size != im.Top().Size:
+		return blame(name, err)
+	case sum.Digest().String() != l.DiffID:
+		return archive.CodeError(name)
+	case size != l.Size:
 		return archive.CodeError(fileImage)
 	}
 	return nil
@@ -184,11 +214,11 @@ func (n *Images) storeCode(ctx context.Context, p *ledger.Placement) (*image.Ima
 
 	// Damaged code is stored again, or it would take the next members with it. Large code is read once for a whole sweep.
 	im, err := dir.readImage()
-	if err == nil && (im.Top().Size <= cachedCodeBytes || n.archive.checked != p.ImageID) {
+	if err == nil && (im.CodeLayers()[0].Size <= cachedCodeBytes || n.archive.checked != p.ImageID) {
 		err = dir.check()
 	}
 	if _, isMissingOrDamaged := errors.AsType[archive.CodeError](err); isMissingOrDamaged {
-		if im, err = n.Cfg.Library.Image(ctx, p.ImageID); err != nil || len(im.Layers) < 2 {
+		if im, err = n.Cfg.Library.Image(ctx, p.ImageID); err != nil || len(im.Layers) <= len(im.CodeLayers()) {
 			return nil, err
 		}
 		err = n.writeCode(ctx, dir, im)
@@ -202,41 +232,71 @@ func (n *Images) storeCode(ctx context.Context, p *ledger.Placement) (*image.Ima
 
 // writeCode creates or repairs the directory of an image that this engine has.
 func (n *Images) writeCode(ctx context.Context, dir codeDir, im *image.Image) error {
-	partial := dir.partial()
-	if err := os.MkdirAll(partial, 0o700); err != nil {
-		return err
-	}
-	defer func() { _ = os.RemoveAll(partial) }() // it is gone after a success
+	partial := codeDir(dir.partial())
 
-	need := disk.Need{Dir: partial, Size: disk.Mark{Bytes: im.Top().Size, Files: 2}}
-	claim, err := n.Cfg.Room.Reserve(ctx, disk.Request{Purpose: disk.ForOptional, Needs: []disk.Need{need}})
-	if err != nil {
+	// What a crash has left there may be a link to the layer of other code.
+	if err := errors.Join(os.RemoveAll(string(partial)), os.MkdirAll(string(partial), 0o700)); err != nil {
 		return err
 	}
-	defer claim.Release()
+	defer func() { _ = os.RemoveAll(string(partial)) }() // it is gone after a success
 
-	layer, err := os.OpenFile(filepath.Join(partial, fileLayer), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
+	lacking := im.CodeLayers()
+	if len(lacking) > 1 && n.linkWhole(ctx, lacking[0], partial.fileOf(im, lacking[0])) {
+		lacking = lacking[1:]
 	}
-	if err := errors.Join(n.Cfg.Images.CopyTop(ctx, layer, im), layer.Sync(), layer.Close()); err != nil {
-		return err
+	for _, l := range lacking {
+		if err := n.writeLayer(ctx, partial.fileOf(im, l), im, l); err != nil {
+			return err
+		}
 	}
 
 	text, err := json.Marshal(im)
 	if err != nil {
 		return err
 	}
-	archive := filepath.Dir(filepath.Dir(partial))
-	if err := errors.Join(durable.Write(filepath.Join(partial, fileImage), text), durable.Sync(archive)); err != nil {
+	archive := filepath.Dir(filepath.Dir(string(partial)))
+	if err := errors.Join(durable.Write(filepath.Join(string(partial), fileImage), text), durable.Sync(archive)); err != nil {
 		return err
 	}
-	if err := os.Rename(partial, string(dir)); !errors.Is(err, fs.ErrExist) {
+	if err := os.Rename(string(partial), string(dir)); !errors.Is(err, fs.ErrExist) {
 		return err
 	}
 
-	// Each of the two files replaces a damaged or an equal one.
-	return errors.Join(durable.Replace(filepath.Join(string(dir), fileLayer), filepath.Join(partial, fileLayer)), durable.Write(filepath.Join(string(dir), fileImage), text))
+	// Each of the files replaces a damaged or an equal one.
+	for _, l := range im.CodeLayers() {
+		if err := durable.Replace(dir.fileOf(im, l), partial.fileOf(im, l)); err != nil {
+			return err
+		}
+	}
+	return durable.Write(filepath.Join(string(dir), fileImage), text)
+}
+
+// linkWhole gives a whole layer that other archived code has another name, and reports whether it could.
+func (n *Images) linkWhole(ctx context.Context, whole image.Layer, file string) bool {
+	dirs, _ := n.listCode(ctx) // without them, the layer is written again
+	return slices.ContainsFunc(dirs, func(other codeDir) bool {
+		theirs := filepath.Join(string(other), fileLayer)
+		if info, err := os.Stat(theirs); err != nil || info.Size() != whole.Size {
+			return false
+		}
+		im, err := other.readImage()
+		return err == nil && im.CodeLayers()[0].DiffID == whole.DiffID && checkLayer(theirs, whole) == nil && os.Link(theirs, file) == nil
+	})
+}
+
+func (n *Images) writeLayer(ctx context.Context, file string, im *image.Image, l image.Layer) error {
+	need := disk.Need{Dir: filepath.Dir(file), Size: disk.Mark{Bytes: l.Size, Files: 2}}
+	claim, err := n.Cfg.Room.Reserve(ctx, disk.Request{Purpose: disk.ForOptional, Needs: []disk.Need{need}})
+	if err != nil {
+		return err
+	}
+	defer claim.Release()
+
+	layer, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	return errors.Join(n.Cfg.Images.CopyLayer(ctx, layer, im, l), layer.Sync(), layer.Close())
 }
 
 // IsCodeDoubled reports whether a member keeps large code in the engines that is in an archive, too. It should follow the others.

@@ -48,7 +48,7 @@ func codeSize(i *ledger.Image) int64 {
 	if len(i.Layers) == 0 {
 		return cachedCodeBytes + 1
 	}
-	return i.Layers[len(i.Layers)-1].Size
+	return (&ledger.Image{Layers: i.CodeLayers()}).Size()
 }
 
 // expires reports whether the cache decides when the image with this name goes.

@@ -97,13 +97,14 @@ func (n *Images) loadCode(ctx context.Context, dir codeDir, names []ledger.Image
 
 	keep := func(ctx context.Context) (err error) {
 		for _, i := range names {
+			i.HasChanges = len(im.CodeLayers()) > 1
 			if other := n.ClusterImageID(i.Name); other == "" || other == i.ID {
 				err = errors.Join(err, ledger.ExceptRefusal(n.NameImage(ctx, "", i)))
 			}
 		}
 		return err
 	}
-	return n.Cfg.Images.Bring(ctx, image.Request{ID: im.ID, Recipe: &image.Recipe{Image: im, From: base.ID, OpenTop: dir.openLayer}, Keep: keep})
+	return n.Cfg.Images.Bring(ctx, image.Request{ID: im.ID, Recipe: &image.Recipe{Image: im, From: base.ID, OpenCode: dir.opener(im)}, Keep: keep})
 }
 
 // recoverBase brings back a base that was removed with plain docker. Any image with the same layers will do, such as the

@@ -107,6 +107,8 @@ type commitPlan struct {
 	private bool
 	// marks is the image's protocol.LabelSecrets, if it would otherwise lack names.
 	marks string
+	// changes is the [image.LabelChanges] of the container's image.
+	changes string
 }
 
 // planCommit takes out of a commit what belongs to the container alone: its secrets, the GPUs that it was

@@ -47,12 +47,16 @@ func (n *Images) prepareCommit(query url.Values, body []byte, filesOnly bool) (*
 	if err != nil && ledger.RefusalIn(err) == nil {
 		err = &ledger.Refusal{Code: ledger.Invalid, Message: "read the request to commit: " + err.Error()}
 	}
+	plan.changes = from.Labels[image.LabelChanges]
 	return made, plan, err
 }
 
 // makeImage carries out a plan. Its results are those of [engine.Engine.Commit]. Files is the image's
 // engine.LabelFiles, if the query sets one.
 func (n *Images) makeImage(made *engine.Origin, plan commitPlan, version string, query url.Values, files string) (status int, reply []byte, err error) {
+	if plan.changes != "" {
+		return n.makeFlatImage(made, plan, version, query, files)
+	}
 	if plan.marks != "" {
 		query = maps.Clone(query)
 		query.Add("changes", "LABEL "+protocol.LabelSecrets+"="+plan.marks)

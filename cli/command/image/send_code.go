@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"path/filepath"
 	"strconv"
 	"strings"
 
@@ -38,21 +39,44 @@ func SendCode(ctx context.Context, a *command.App, cluster *apiclient.Connection
 	if err := CheckCodeSize(ctx, a, tree); err != nil {
 		return image, err
 	}
-	layer, err := tree.Pack(ctx)
+
+	var memory code.Memory
+	if a.Home() != "" {
+		memory = code.Memory(filepath.Join(a.OwnDir(), "code"))
+	}
+	layer, err := tree.PackChanges(ctx, memory.Recall(tree))
+	if err == nil && layer == nil {
+		layer, err = tree.Pack(ctx)
+	}
 	if err != nil {
 		return image, err
 	}
 	defer layer.Close()
-	for _, warning := range layer.Warnings {
-		a.Warn(warning)
-	}
+
 	query, note := DescribeCode(tree, layer, baseImage)
-	err = WithImage(ctx, a, cluster, baseImage, terms, func() error { return cluster.Get(ctx, protocol.PathCode, query, &image) })
-	if err == nil && image.Name == "" {
+	if err := WithImage(ctx, a, cluster, baseImage, terms, func() error { return cluster.Get(ctx, protocol.PathCode, query, &image) }); err != nil {
+		return image, err
+	}
+	if image.Name == "" {
+		image, err = uploadCode(ctx, a, cluster, query, layer)
+	}
+
+	// The layer below the changes may be gone, damaged or out of reach. An error that has nothing to do with it comes again.
+	if err != nil && layer.Whole != "" && ctx.Err() == nil {
+		if layer, err = tree.Pack(ctx); err != nil {
+			return image, err
+		}
+		defer layer.Close()
+		query, _ = DescribeCode(tree, layer, baseImage)
 		image, err = uploadCode(ctx, a, cluster, query, layer)
 	}
 	if err != nil {
 		return image, err
+	}
+	_ = memory.Remember(tree, layer) // otherwise the next layer is whole, too
+
+	for _, warning := range layer.Warnings {
+		a.Warn(warning)
 	}
 	fmt.Fprintf(a.Stderr, "Sent %s, %s%s.%s\n", console.Count(layer.Files, "file"), FormatCodeSize(layer.Bytes), note, tree.DescribeIgnored())
 	return image, nil
@@ -66,7 +90,10 @@ func DescribeCode(tree *code.Tree, layer *code.Layer, baseImage string) (query u
 	} else if commit != "" {
 		note = " (commit " + short + ")"
 	}
-	return url.Values{"fromImage": {baseImage}, "digest": {layer.Digest}, "size": {strconv.FormatInt(layer.Size(), 10)}, "commit": {commit}}, note
+	return url.Values{
+		"fromImage": {baseImage}, "digest": {layer.Digest}, "size": {strconv.FormatInt(layer.Size(), 10)}, "commit": {commit},
+		"files": {layer.Identity}, "whole": {layer.Whole},
+	}, note
 }
 
 // CheckCodeSize returns an error if the tree is too large, or large and not confirmed. It asks only a person.

@@ -325,9 +325,7 @@ func (a *Archive) findShared(m *member, lower []string) ([]string, error) {
 		return nil, err
 	}
 
-	if m.Image.Code != "" {
-		lower = slices.Delete(lower, topOfImage, topOfImage+1)
-	}
+	lower = slices.Delete(lower, topOfImage, min(len(lower), topOfImage+layers.CountCode(a.codeLayer(m))))
 	shared, err := layers.FindShared(m.path(partLayer), a.codeLayer(m), lower)
 	return append([]string{}, shared...), err
 }

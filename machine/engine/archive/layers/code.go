@@ -11,6 +11,7 @@ import (
 	"math"
 	"os"
 	"path"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -22,6 +23,42 @@ import (
 // indexSuffix makes the name of a layer's index from that of its tar. Reading 50,000 headers takes half a second, which is too
 // long for each member of a sweep. The index is only a cache, in gob because names need not be UTF-8, and in gzip for its checksum.
 const indexSuffix = ".index"
+
+// FileChanges is the name of the tar with the layer of changes, if the code has one. It is beside the tar of the whole layer.
+const FileChanges = "changes.tar"
+
+func changesOf(code string) string { return filepath.Join(filepath.Dir(code), FileChanges) }
+
+// CountCode returns how many layers of an image have the code at a path, which may be empty.
+func CountCode(code string) int {
+	if code == "" {
+		return 0
+	}
+	if _, err := os.Stat(changesOf(code)); err != nil {
+		return 1
+	}
+	return 2
+}
+
+// codeTars are the open layers of the code. Those that are missing are nil.
+type codeTars struct{ whole, changes *os.File }
+
+// openCode returns a result also with an error.
+func openCode(code string) (c *codeTars, err error) {
+	c = &codeTars{}
+	if c.whole, err = os.Open(code); err == nil && CountCode(code) > 1 {
+		c.changes, err = os.Open(changesOf(code))
+	}
+	return c, err
+}
+
+func (c *codeTars) close() {
+	c.whole.Close() // harmless for nil
+	c.changes.Close()
+}
+
+// inChanges is added to the offsets in the layer of changes.
+const inChanges = 1 << 60
 
 // codeFile is a file of any type in the index of the code's layer.
 type codeFile struct {
@@ -49,12 +86,16 @@ func loadIndex(path string, check func() error) (root *codeFile, err error) {
 	if err := check(); err != nil {
 		return nil, err
 	}
-	layer, err := os.Open(path)
+	code, err := openCode(path)
+	defer code.close()
 	if err != nil {
 		return nil, err
 	}
-	defer layer.Close()
-	if root, err = buildIndex(layer); err != nil {
+	root = newCodeDir()
+	if err = root.addLayer(code.whole, 0); err == nil && code.changes != nil {
+		err = root.addLayer(code.changes, inChanges)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", path, err)
 	}
 
@@ -82,19 +123,20 @@ func readIndex(path string) (root *codeFile, err error) {
 	return root, err
 }
 
-func buildIndex(layer io.ReaderAt) (*codeFile, error) {
+// addLayer puts the entries of a tar below the root, with offsets that begin at start.
+func (f *codeFile) addLayer(layer io.ReaderAt, start int64) error {
 	const blockSize = 512
-	root, position := newCodeDir(), io.NewSectionReader(layer, 0, math.MaxInt64)
+	position := io.NewSectionReader(layer, 0, math.MaxInt64)
 	in := tar.NewReader(position)
 	for offset := int64(0); ; {
 		h, err := in.Next()
 		if err == io.EOF {
-			return root, nil
+			return nil
 		} else if err != nil {
-			return nil, err
+			return err
 		}
-		if err := root.add(h, offset); err != nil {
-			return nil, err
+		if err := f.add(h, start+offset); err != nil {
+			return err
 		}
 
 		// Only a plain file is sure to take as much space as its header says.
@@ -159,14 +201,18 @@ func (f *codeFile) find(at string) (found *codeFile, hidesBase bool) {
 }
 
 // open returns the file's header and content.
-func (f *codeFile) open(layer *os.File) (*tar.Header, *tar.Reader, error) {
-	in := tar.NewReader(io.NewSectionReader(layer, f.Offset, math.MaxInt64))
+func (f *codeFile) open(code *codeTars) (*tar.Header, *tar.Reader, error) {
+	layer, offset := code.whole, f.Offset
+	if offset >= inChanges {
+		layer, offset = code.changes, offset-inChanges
+	}
+	in := tar.NewReader(io.NewSectionReader(layer, offset, math.MaxInt64))
 	if f.Offset == noHeader {
 		return &tar.Header{Typeflag: tar.TypeDir, Mode: 0o755, ModTime: time.Unix(0, 0)}, in, nil
 	}
 	h, err := in.Next()
 	if err != nil {
-		return nil, nil, fmt.Errorf("read %s: %v", layer.Name(), err) // io.EOF would look like the end of an answer
+		return nil, nil, fmt.Errorf("read the archived code: %v", err) // io.EOF would look like the end of an answer
 	}
 	return h, in, nil
 }

@@ -25,7 +25,7 @@ const (
 // overlay merges the upper directory and the code as overlayfs does.
 type overlay struct {
 	upper     *os.Root
-	code      *os.File // nil without code, or if it is missing
+	code      *codeTars
 	checkCode func() error
 	index     func() (*codeFile, error) // loads the code's index when it is first needed
 	root      *file
@@ -59,7 +59,7 @@ func openOverlay(upper, code string, checkCode func() error) (o *overlay, err er
 	if o.upper, err = os.OpenRoot(upper); err != nil {
 		return nil, err
 	}
-	o.code, _ = os.Open(code) // checkCode fails before a missing layer is read
+	o.code, _ = openCode(code) // checkCode fails before a missing layer is read
 	if o.root, err = o.statUpper("/"); err != nil {
 		o.close()
 		return nil, err
@@ -70,7 +70,7 @@ func openOverlay(upper, code string, checkCode func() error) (o *overlay, err er
 
 func (o *overlay) close() {
 	o.upper.Close()
-	o.code.Close() // harmless for nil
+	o.code.close()
 	for _, volume := range o.volumes {
 		volume.Close()
 	}

@@ -25,7 +25,7 @@ var (
 // Stack is the files of a container that does not run.
 type Stack struct {
 	Upper  string   // the upper directory of its overlay, with whiteouts and opaque directories
-	Code   string   // the uncompressed tar of the layer below it, or ""; it must not change, as its index is cached beside it
+	Code   string   // the uncompressed tar of the layer below it, or ""; it and its [FileChanges] must not change, as their index is cached
 	Shared []string // the result of [FindShared], or nil if the base may have files anywhere
 	Mounts []string // the destinations of its mounts
 	// Volumes has the directories of some of these mounts, by their destinations.
