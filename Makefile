@@ -328,8 +328,16 @@ SINCE ?= $(or $(shell test/suites.sh --commit mutants),$(LAST_RELEASE))
 mutants:
 	nice go run ./test/mutants $(addprefix -since ,$(filter-out all,$(SINCE)))
 
-bench: engines
-	@test/lab/install.sh docker-compose iperf3
+# Unpacked like bin/prometheus.
+bin/registry:
+	mkdir -p $@.new
+	flock /var/lib/apt apt-get -qq update
+	cd $@.new && apt-get -qq download docker-registry && dpkg -x docker-registry*.deb .
+	mv $@.new $@
+
+bench: engines bin/registry
+	@test/lab/install.sh docker-compose iperf3 mmdebstrap
+	test/training/build.sh bin/training || echo "bench: the rows image and fan need trees of conda-forge" >&2
 	test/services/build.sh bin/services || echo "bench: the row failover needs Traefik" >&2
 	test/docker/build.sh bin/docker-clients || echo "bench: the row aged-build needs compose 2" >&2
 	go run ./test/bench $(BENCH)

@@ -102,11 +102,19 @@ func TestCrowdedStopsAtTheFirstFault(t *testing.T) {
 }
 
 func TestAPictureHoldsTheLayersThatItNames(t *testing.T) {
-	lower, err := newLayer(1, 100_000)
+	source, err := readTree(".")
 	if err != nil {
 		t.Fatal(err)
 	}
-	upper, err := newLayer(2, 1_000)
+	parts := source.cut(100_000, source.bytes)
+	if len(parts[0])+len(parts[1]) != len(source.files) {
+		t.Errorf("%d files are cut into %q", len(source.files), parts)
+	}
+	lower, err := newLayer(t.Context(), t.TempDir()+"/lower", source.dir, parts[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	upper, err := newLayer(t.Context(), t.TempDir()+"/upper", source.dir, parts[1])
 	if err != nil {
 		t.Fatal(err)
 	}

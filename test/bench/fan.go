@@ -1,8 +1,13 @@
 package main
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
+	"path/filepath"
+	"regexp"
 
 	"github.com/docker/docker/api/types/image"
 	"golang.org/x/sync/errgroup"
@@ -19,9 +24,17 @@ func (b *bench) receivers() int { return b.size(8, 2) }
 // fan measures how an image spreads when users create containers of it on many hosts at once, each
 // through another node. Like real images, it has a few large layers between small ones.
 func (b *bench) fan(ctx context.Context, l *lab.Lab) error {
+	t, err := readTree(filepath.Join(treesAt, smallTrees.image))
+	if err != nil {
+		return err
+	}
+	var sizes []int64
+	for _, kB := range []int{16_000, 100, 1_000, 12_000, 500, 200, 3_000, 6_000, 1_200} {
+		sizes = append(sizes, int64(kB*b.size(1000, 100)))
+	}
 	p := picture{name: "bench-fan:latest"}
-	for i, kB := range []int{16_000, 2, 1_000, 12_000, 500, 10, 3_000, 6_000, 1_500} {
-		one, err := newLayer(byte(i), int64(kB*b.size(1000, 10)))
+	for i, files := range t.cut(sizes...) {
+		one, err := newLayer(ctx, filepath.Join(b.dir, fmt.Sprint("fan", i)), t.dir, files)
 		if err != nil {
 			return err
 		}
@@ -101,4 +114,26 @@ func (c *cluster) spread(ctx context.Context, p picture, n int, took *sample) (s
 	}
 	_, err = source.ImageRemove(ctx, p.name, image.RemoveOptions{})
 	return after - before, err
+}
+
+// oneCopy sets the number of copies of an image to one, so that the cluster makes none by itself.
+func (s *site) oneCopy(ctx context.Context) error {
+	was, err := s.ask(ctx, http.MethodGet, "/ddocker/settings?format=file", nil)
+	if err != nil {
+		return err
+	}
+	var text bytes.Buffer
+	_, err = text.ReadFrom(was)
+	if err := errors.Join(err, was.Close()); err != nil {
+		return err
+	}
+	replicas := regexp.MustCompile(`("image_replicas": )\d+`)
+	if !replicas.Match(text.Bytes()) {
+		return fmt.Errorf("find image_replicas in the settings:\n%s", &text)
+	}
+	now, err := s.ask(ctx, http.MethodPost, "/ddocker/settings?name=bench", bytes.NewReader(replicas.ReplaceAll(text.Bytes(), []byte("${1}1"))))
+	if err != nil {
+		return err
+	}
+	return now.Close()
 }

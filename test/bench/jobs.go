@@ -41,6 +41,7 @@ func (b *bench) onDesk(ctx context.Context, l *lab.Lab) error {
 	}
 	b.measure(ctx, rowSubmit, func(ctx context.Context) error { return b.submitCode(ctx, d) })
 	b.measure(ctx, rowPackages, func(ctx context.Context) error { return b.submitPackages(ctx, d) })
+	b.measure(ctx, rowEdit, func(ctx context.Context) error { return b.submitEdits(ctx, d) })
 	b.measure(ctx, rowJobs, func(ctx context.Context) error { return b.jobs(ctx, d) })
 	return nil
 }

@@ -33,6 +33,7 @@ type bench struct {
 	beforeBin string // its program, in the directory of its source; see [bench.buildBefore]
 	prebuilt  string // the program to measure, if the bench does not build it
 	aging     agedOptions
+	imaging   imageOptions
 	want      []string
 	out       io.Writer // for the rows
 	failed    []string  // names of the rows that could not be measured
@@ -50,7 +51,7 @@ func main() {
 	b := bench{out: os.Stdout}
 	var rows string
 	flag.IntVar(&b.n, "n", 7, "take this many `samples` of each side, fewer of long jobs: at least 7, or 1 to see only that the rows work")
-	flag.StringVar(&rows, "rows", "", "measure only `these`: "+strings.Join(everything, ",")+"; "+groupAged+" is all aged-* but "+rowAgedPs+" and "+rowAgedDisk)
+	flag.StringVar(&rows, "rows", "", "measure only `these`: "+strings.Join(everything, ",")+"; "+groupAged+" is all aged-* but "+rowAgedPs+" and "+rowAgedDisk+", and "+groupImage+" all image-*")
 	flag.IntVar(&b.hosts, "hosts", 100, "run this many `agents` for the row crowd")
 	flag.IntVar(&b.moveMB, "move-mb", 2000, "give the container of the row moves, and the volume of the row volume, this many `MB`; the disk needs seven times as much")
 	flag.IntVar(&b.peakMB, "peak-mb", 2000, "in the row volume, compare the memory for this many `MB` with that for a tenth; the disk needs twice as much")
@@ -60,6 +61,7 @@ func main() {
 	flag.StringVar(&b.before, "before", "f36cac6d", "compare the rows rest, config, scale and volume with this `commit`")
 	flag.StringVar(&b.prebuilt, "bin", "", "measure this `program` instead of building the working tree")
 	b.aging.addFlags()
+	b.imaging.addFlags()
 	strict := flag.Bool("strict", false, "exit with an error if a target is missed")
 	flag.Parse()
 	if b.want = everything; rows != "" {
@@ -67,6 +69,9 @@ func main() {
 	}
 	if i := slices.Index(b.want, groupAged); i >= 0 {
 		b.want = slices.Replace(b.want, i, i+1, agedGroup...)
+	}
+	if i := slices.Index(b.want, groupImage); i >= 0 {
+		b.want = slices.Replace(b.want, i, i+1, imageGroup...)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := b.run(ctx)
@@ -96,7 +101,6 @@ const (
 	rowDoctor   = "doctor"
 	rowConfig   = "config"
 	rowBurst    = "burst"
-	rowImage    = "image"
 	rowHop      = "hop"
 	rowFlow     = "flow"
 	rowRelay    = "relay"
@@ -123,6 +127,7 @@ const (
 	rowQueue    = "line"
 	rowSubmit   = "submit"
 	rowPackages = "packages"
+	rowEdit     = "edit"
 	rowJobs     = "jobs"
 	rowMoves    = "moves"
 	rowVolume   = "volume"
@@ -137,6 +142,15 @@ const (
 	rowEnded    = "ended"
 	rowWeek     = "week"
 	rowTurns    = "turns"
+
+	groupImage       = "image"
+	rowImageCommit   = "image-commit"
+	rowImageSave     = "image-save"
+	rowImageRun      = "image-run"
+	rowImageOverlay2 = "image-overlay2"
+	rowImageRegistry = "image-registry"
+	rowImageGzip     = "image-gzip"
+	rowImageUpdate   = "image-update"
 
 	groupAged      = "aged"
 	rowAgedRest    = "aged-rest"
@@ -154,12 +168,13 @@ const (
 
 var (
 	agedGroup  = []string{rowAgedRest, rowAgedSubmit, rowAgedRun, rowAgedGap, rowAgedOldest, rowAgedGPUs, rowAgedBuild, rowAgedRestart, rowAgedImages}
+	imageGroup = []string{rowImageCommit, rowImageSave, rowImageRun, rowImageOverlay2, rowImageRegistry, rowImageGzip, rowImageUpdate}
 	onAged     = slices.Concat(agedGroup, []string{rowAgedPs})
-	onThree    = []string{rowIdle, rowRest, rowCreate, rowStop, rowMany, rowDoctor, rowList, rowBurst, rowUp, rowHop, rowFlow, rowRelay, rowLink, rowWayIn, rowImage, rowConfig, rowSpread}
+	onThree    = []string{rowIdle, rowRest, rowCreate, rowStop, rowMany, rowDoctor, rowList, rowBurst, rowUp, rowHop, rowFlow, rowRelay, rowLink, rowWayIn, rowConfig, rowSpread}
 	onLives    = []string{rowJoin, rowCut, rowRotate, rowLeave}
 	everything = slices.Concat([]string{rowSwarm}, onThree, []string{rowFan}, onLives,
-		[]string{rowScrape, rowSubmit, rowPackages, rowJobs, rowMoves, rowVolume, rowPoints, rowRound, rowData, rowDataFan, rowGrowth, rowFailover, rowDisk},
-		onAged, []string{rowAgedDisk},
+		[]string{rowScrape, rowSubmit, rowPackages, rowEdit, rowJobs, rowMoves, rowVolume, rowPoints, rowRound, rowData, rowDataFan, rowGrowth, rowFailover, rowDisk},
+		imageGroup, onAged, []string{rowAgedDisk},
 		[]string{rowCrowd, rowPlace, rowStart, rowPick, rowScale, rowSpans, rowPage, rowGPU, rowGPUPs, rowQueue, rowEnded, rowHistory, rowWeek, rowTurns})
 )
 
@@ -195,6 +210,7 @@ func (b *bench) run(ctx context.Context) (err error) {
 		}
 	}
 	b.finish("the lab", b.onLab(ctx))
+	b.finish(groupImage, b.onImages(ctx))
 	b.onAged(ctx)
 	b.measure(ctx, rowCrowd, b.crowd)
 	b.measure(ctx, rowPlace, b.placements)
@@ -276,7 +292,7 @@ func (b *bench) onLab(ctx context.Context) (err error) {
 		alone(rowFan, 1+b.receivers(), b.fan),
 		{onLives, members, b.onLives},
 		alone(rowScrape, 1, b.scrape),
-		{[]string{rowSubmit, rowPackages, rowJobs}, 3, b.onDesk},
+		{[]string{rowSubmit, rowPackages, rowEdit, rowJobs}, 3, b.onDesk},
 		alone(rowMoves, 5, b.migrations),
 		alone(rowVolume, 3, b.volumes),
 		alone(rowPoints, 3, b.points),
@@ -325,7 +341,7 @@ func (b *bench) onThree(ctx context.Context, l *lab.Lab) error {
 		{rowIdle, b.idle, false}, {rowRest, b.rest, false}, {rowCreate, b.create, false}, {rowStop, b.stop, false},
 		{rowMany, b.many, true}, {rowDoctor, b.doctor, true}, {rowList, b.list, true},
 		{rowBurst, b.burst, false}, {rowUp, b.composeUp, false}, {rowHop, b.hop, false}, {rowFlow, b.flow, false},
-		{rowRelay, b.relay, false}, {rowLink, b.link, false}, {rowWayIn, b.forward, false}, {rowImage, b.images, false},
+		{rowRelay, b.relay, false}, {rowLink, b.link, false}, {rowWayIn, b.forward, false},
 		{rowConfig, b.config, false}, {rowSpread, b.spread, false},
 	} {
 		b.measure(ctx, part.row, func(ctx context.Context) error {

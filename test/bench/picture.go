@@ -2,65 +2,115 @@ package main
 
 import (
 	"archive/tar"
+	"compress/gzip"
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
 
 	"github.com/docker/docker/client"
+	"github.com/opencontainers/go-digest"
 )
 
-// picture is an image of random bytes, which cannot be compressed.
+// treesAt is where make bench puts environments of conda-forge.
+const treesAt = "bin/training"
+
+// tree is one of those environments.
+type tree struct {
+	dir   string
+	files []treeFile // the regular ones, in the order of their paths
+	bytes int64
+}
+
+type treeFile struct {
+	path string // below the tree's directory
+	size int64
+}
+
+func readTree(dir string) (t tree, err error) {
+	if t.dir, err = filepath.Abs(dir); err != nil {
+		return t, err
+	}
+	err = fs.WalkDir(os.DirFS(dir), ".", func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || !entry.Type().IsRegular() {
+			return err
+		}
+		info, err := entry.Info()
+		if err == nil {
+			t.files, t.bytes = append(t.files, treeFile{path, info.Size()}), t.bytes+info.Size()
+		}
+		return err
+	})
+	if err != nil {
+		return t, fmt.Errorf("read %s, which make bench builds: %w", dir, err)
+	}
+	return t, nil
+}
+
+// cut divides the tree's files into parts of at most these sizes. A file goes into the first part in which it fits, if there is one.
+func (t tree) cut(sizes ...int64) [][]string {
+	parts, used := make([][]string, len(sizes)), make([]int64, len(sizes))
+	for _, f := range t.files {
+		for i := range parts {
+			if used[i]+f.size <= sizes[i] {
+				parts[i], used[i] = append(parts[i], f.path), used[i]+f.size
+				break
+			}
+		}
+	}
+	return parts
+}
+
+// picture is an image whose layers are files.
 type picture struct {
 	name   string
 	layers []layer // bottom first
 }
 
-// layer has one file of random bytes, which depend only on the seed.
 type layer struct {
-	seed   byte
-	size   int64  // of the file, in bytes
-	diffID string // "sha256:…"
-	moved  int64  // size of the layer's tar, in bytes
+	file   string
+	diffID string
+	moved  int64 // size of the file, in bytes
 }
 
-func newLayer(seed byte, size int64) (layer, error) {
-	l := layer{seed: seed, size: size}
-	sum := sha256.New()
-	count := counter{to: sum}
-	err := l.write(&count)
-	l.diffID, l.moved = fmt.Sprintf("sha256:%x", sum.Sum(nil)), count.n
-	return l, err
+// newLayer writes these files of a directory as a tar, with gzip if the name of the result ends so.
+func newLayer(ctx context.Context, result, dir string, files []string) (layer, error) {
+	file, err := os.Create(result)
+	if err != nil {
+		return layer{}, err
+	}
+	var to io.Writer = file
+	finish := func() error { return nil }
+	if strings.HasSuffix(result, ".gz") {
+		packer := gzip.NewWriter(file)
+		to, finish = packer, packer.Close
+	}
+
+	sum := digest.SHA256.Digester()
+	pack := exec.CommandContext(ctx, "tar", "-cC", dir, "--null", "--verbatim-files-from", "-T", "-")
+	pack.Stdin, pack.Stdout, pack.Stderr = strings.NewReader(strings.Join(files, "\x00")), io.MultiWriter(to, sum.Hash()), os.Stderr
+	err = errors.Join(pack.Run(), finish())
+	size, fault := file.Seek(0, io.SeekCurrent)
+	return layer{result, sum.Digest().String(), size}, errors.Join(err, fault, file.Close())
 }
 
-// counter counts the bytes that pass through it.
-type counter struct {
-	to io.Writer
-	n  int64
-}
-
-func (c *counter) Write(p []byte) (int, error) {
-	n, err := c.to.Write(p)
-	c.n += int64(n)
-	return n, err
-}
-
-// write writes the layer as a tar.
-func (l layer) write(to io.Writer) error {
-	t := tar.NewWriter(to)
-	if err := t.WriteHeader(&tar.Header{Name: fmt.Sprintf("layer-%d", l.seed), Mode: 0o644, Size: l.size}); err != nil {
+func copyFile(to io.Writer, path string) error {
+	file, err := os.Open(path)
+	if err != nil {
 		return err
 	}
-	if _, err := io.CopyN(t, rand.NewChaCha8([32]byte{l.seed}), l.size); err != nil {
-		return err
-	}
-	return t.Close()
+	defer file.Close()
+	_, err = io.Copy(to, file)
+	return err
 }
 
-// moved returns the total size of the layers' tars, in bytes.
+// moved returns the total size of the layers' files, in bytes.
 func (p picture) moved() (n int64) {
 	for _, l := range p.layers {
 		n += l.moved
@@ -77,7 +127,7 @@ func (p picture) archive(to io.Writer) error {
 		if err := t.WriteHeader(&tar.Header{Name: files[i], Mode: 0o644, Size: l.moved}); err != nil {
 			return err
 		}
-		if err := l.write(t); err != nil {
+		if err := copyFile(t, l.file); err != nil {
 			return err
 		}
 	}
@@ -138,15 +188,4 @@ func outcome(r io.Reader) (err error) {
 			err = errors.New(line.Error)
 		}
 	}
-}
-
-// saveLoad does the same as docker save | docker load.
-func saveLoad(ctx context.Context, from, to *site, name string) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	saved, err := from.ImageSave(ctx, []string{name})
-	if err != nil {
-		return fmt.Errorf("save %s: %w", name, err)
-	}
-	return errors.Join(to.load(ctx, saved), saved.Close())
 }
