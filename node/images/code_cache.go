@@ -92,17 +92,35 @@ func (c *CodeCache) findIdle(l *ledger.Ledger, now time.Time) (idle []*ledger.Im
 // plan returns the removals that are due.
 func (c *CodeCache) plan(l *ledger.Ledger, now time.Time) (due []ledger.Unname) {
 	var bytes, count int64
+	isKept := sync.OnceValue(func() map[string]bool { return findLayersBesideCode(l) })
 	for _, i := range c.findIdle(l, now) {
+		// Code also keeps the layers of a base that was removed, and whose owner expects them to be freed.
+		alone := &ledger.Image{Layers: slices.DeleteFunc(slices.Clone(i.Layers), func(layer ledger.Layer) bool { return isKept()[layer.Chain] })}
+		size := max(codeSize(i), alone.Size())
+
 		isOld := now.Sub(c.seen[i.Name].idleSince) >= CodeLife
 		isOnFullHost := slices.ContainsFunc(l.ImageHolders(i.ID), l.HasFullDisk)
-		fits := ledger.IsCodeName(i.Name) && count < cachedCodeImages && bytes+codeSize(i) <= cachedCodeBytes
+		fits := ledger.IsCodeName(i.Name) && count < cachedCodeImages && bytes+size <= cachedCodeBytes
 		if isOld || isOnFullHost || !fits {
 			due = append(due, ledger.Unname{Name: i.Name, ID: i.ID, Created: i.Created})
 		} else {
-			bytes, count = bytes+codeSize(i), count+1
+			bytes, count = bytes+size, count+1
 		}
 	}
 	return due
+}
+
+// findLayersBesideCode returns the chain IDs of the layers of all images but code.
+func findLayersBesideCode(l *ledger.Ledger) map[string]bool {
+	layers := map[string]bool{}
+	for i := range l.AllImages() {
+		if !ledger.IsCodeName(i.Name) {
+			for _, layer := range i.Layers {
+				layers[layer.Chain] = true
+			}
+		}
+	}
+	return layers
 }
 
 // pace returns those of the due removals that begin now. A backlog waits until the engines have done the last ones, but not for

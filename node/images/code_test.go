@@ -97,6 +97,33 @@ func TestCodeGoesWithItsLastContainer(t *testing.T) {
 	})
 }
 
+func TestCachedCodeGoesWithALargeBase(t *testing.T) {
+	nodetest.InWorld(t, 1, func(w *nodetest.World) {
+		const base, code = "packages.ddocker/bob:1", "code.ddocker/bob:0000000000000001"
+		h, layers := w.Hosts[0], []ledger.Layer{{Chain: "packages", Size: 189e6}, {Chain: "code", Size: 1000}}
+		for i, name := range []string{base, code} {
+			w.Propose(ledger.Command{NameImage: &ledger.NameImage{Image: ledger.Image{Name: name, ID: "sha256:" + name, Node: h.ID, Layers: layers[:i+1]}}})
+		}
+
+		var cache images.CodeCache
+		now := time.Now()
+		isCachedAfter := func(d time.Duration) bool {
+			now = now.Add(d)
+			if err := h.Images.ExpireCode(w.Context(), &cache, now); err != nil {
+				t.Fatal(err)
+			}
+			return w.Named(code) != ""
+		}
+		if !isCachedAfter(0) || !isCachedAfter(2*images.SubmitPatience) {
+			t.Fatal("the code is not cached")
+		}
+		w.Propose(ledger.Command{Unname: &ledger.Unname{Name: base, ID: "sha256:" + base}})
+		if isCachedAfter(time.Second) {
+			t.Error("the code still keeps the layers of its base")
+		}
+	})
+}
+
 func TestABacklogOfCodeWaitsForTheEngine(t *testing.T) {
 	nodetest.InWorld(t, 1, func(w *nodetest.World) {
 		h := w.Hosts[0]
