@@ -45,7 +45,7 @@ var all = []any{
 	protocol.GPUStep{},
 	protocol.HostReport{},
 	protocol.NVMLAnswer{},
-	protocol.CodeImage{}, protocol.Environment{}, protocol.NewEnvironment{}, protocol.SubmittedImage{},
+	protocol.CodeImage{}, protocol.Environment{}, protocol.NewEnvironment{}, protocol.EarlierEnvironment{}, protocol.SubmittedImage{},
 	protocol.SentFile{},
 	protocol.Complaint{},
 	protocol.Condition{},

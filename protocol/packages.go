@@ -14,14 +14,20 @@ const (
 	LabelPackagesBaseID  = "ddocker.packages.base-id" // its ID at that time
 )
 
-// VariablePackages lists the versions in an environment, as NAME==VERSION with spaces between. It is no label, because every
-// list of containers would repeat that.
+// VariablePackages lists the versions in an environment, as NAME==VERSION with spaces between. A version from git ends with
+// @COMMIT. It is no label, because every list of containers would repeat that.
 const VariablePackages = "DDOCKER_PACKAGES"
+
+// VariablePackagesFacts has what the client must know to use or update an environment, as JSON.
+const VariablePackagesFacts = "DDOCKER_PACKAGES_FACTS"
 
 // Environment is the caller's image with some packages on top of a base.
 type Environment struct {
 	Name   string
 	Exists bool
+	// BaseID is the base's ID. Hosts have the environment, or the base if it does not exist. Only [PathEnvironment] tells these.
+	BaseID string   `json:",omitempty"`
+	Hosts  []string `json:",omitempty"`
 }
 
 // NewEnvironment is the body of [PathNewEnvironment].
@@ -32,6 +38,13 @@ type NewEnvironment struct {
 	// Env and Labels are added to those of the container's image.
 	Env    []string
 	Labels map[string]string
+	// Updates is set if the container's image is not the base, but one of the caller's environments of it.
+	Updates *EarlierEnvironment `json:",omitempty"`
+}
+
+// EarlierEnvironment identifies one of the caller's environments.
+type EarlierEnvironment struct {
+	BaseID, Digest string
 }
 
 // IsEnvironment reports whether a name is that of an image which --packages has made.

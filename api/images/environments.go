@@ -1,6 +1,7 @@
 package images
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -14,7 +15,8 @@ import (
 	"ddocker/protocol"
 )
 
-// An environment is an ordinary image. The client installs its packages in a container, whose host then adds them to the base as one layer.
+// An environment is an ordinary image. The client installs its packages in a container, whose host then adds them to the base.
+// For an update, that container is one of an earlier environment, and only its changes are added.
 
 // nameWord matches the parts of a user's name that an image's name can have.
 var nameWord = regexp.MustCompile(`[a-z0-9]{1,32}`)
@@ -42,8 +44,21 @@ func (a *Images) findEnvironment(w http.ResponseWriter, c *fleet.Call) error {
 		}
 		found = a.chooseEnvironment(c.Context(), a.Who(c).Name, base.ID, digest)
 	}
+
+	// An installer starts soonest where its image is.
+	found.BaseID = base.ID
+	for _, held := range a.allCopies(ledger.FoundImage{ID: cmp.Or(a.findID(found.Name), base.ID)}) {
+		if a.Hosts.Answers(held.ID) {
+			found.Hosts = append(found.Hosts, held.Name)
+		}
+	}
 	wire.Reply(w, http.StatusOK, found)
 	return nil
+}
+
+// findID returns the ID of the image with a name, or "".
+func (a *Images) findID(name string) string {
+	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return cmp.Or(l.Image(name), &ledger.Image{}).ID })
 }
 
 // chooseEnvironment passes over a name that another user has taken, whose image could have anything in it. It also passes over

@@ -43,8 +43,22 @@ func (a *Images) saveEnvironment(w http.ResponseWriter, c *fleet.Call) error {
 		return wire.Invalid("an environment needs the SHA-256 digest of its packages, and an absolute directory")
 	}
 
+	// The name says of which base an environment is, so an update must begin with one that has such a name.
+	baseID := t.Placement.ImageID
+	if earlier := asked.Updates; earlier != nil {
+		a.ReadSoon(c.Context())
+		baseID = earlier.BaseID
+		if was := a.chooseEnvironment(c.Context(), a.Who(c).Name, baseID, earlier.Digest); !was.Exists || a.findID(was.Name) != t.Placement.ImageID {
+			return wire.Refusef(http.StatusConflict, "the image of container %s is not your environment of that base and digest", t.Name)
+		}
+	}
+	labels := map[string]string{}
+	maps.Copy(labels, asked.Labels)
+	labels[protocol.LabelPackagesBaseID] = baseID
+	asked.Labels = labels
+
 	find := func() protocol.Environment {
-		return a.chooseEnvironment(c.Context(), a.Who(c).Name, t.Placement.ImageID, asked.Digest)
+		return a.chooseEnvironment(c.Context(), a.Who(c).Name, baseID, asked.Digest)
 	}
 	found := find()
 	if !found.Exists {
@@ -77,12 +91,9 @@ func (a *Images) makeEnvironment(c *fleet.Call, t ledger.Target, name string, as
 	}
 	defer layer.Close()
 
-	labels := map[string]string{}
-	maps.Copy(labels, asked.Labels)
-	labels[protocol.LabelPackagesBaseID] = t.Placement.ImageID
 	id, err := a.Cfg.Images.Extend(ctx, image.Extension{
 		Base: t.Placement.ImageID, DiffID: sum.String(), Size: size, Content: layer,
-		Step: "environment " + name, Labels: labels, Env: asked.Env, Created: time.Now(),
+		Step: "environment " + name, Labels: asked.Labels, Env: asked.Env, Created: time.Now(),
 	})
 
 	// The claim keeps the image of a command that was faster from losing the name.

@@ -3,7 +3,6 @@ package packages
 import (
 	"fmt"
 	"maps"
-	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -22,6 +21,9 @@ var (
 		`(console|powershell)_shortcut|appnope|libcxx|libgfortran5?|libintl|llvm-openmp|pyobjc-[^=]+|python\.app)(=|$)`)
 	// versionAndBuild matches a line of "conda env export", and the part before its build.
 	versionAndBuild = regexp.MustCompile(`^([^=<>!~\s]+=[^=\s]+)=[^=\s]+$`)
+	namesPip        = regexp.MustCompile(`^(.*::)?pip($|[\s=<>])`)
+	// choosesBuilds matches Python, and the packages after whose change conda would choose other builds of those that it keeps in an update.
+	choosesBuilds = regexp.MustCompile(`^python($|[\s=<>!~])|cuda|cpu|gpu`)
 )
 
 // condaFile is an environment.yml.
@@ -52,7 +54,7 @@ func (r *reader) readConda(file string) error {
 			return fmt.Errorf("%s: the channel %q is on this machine only: %s", file, channel, useDockerfile)
 		}
 	}
-	if err := r.readPipSections(file, env.Dependencies); err != nil {
+	if env.Dependencies, err = r.readPipSections(file, env.Dependencies); err != nil {
 		return err
 	}
 	if env.isForeign() {
@@ -66,38 +68,53 @@ func (r *reader) readConda(file string) error {
 		r.Variables = append(r.Variables, name+"="+env.Variables[name])
 	}
 
+	r.outline.fix(env.Channels...)
+	for _, dependency := range env.Dependencies {
+		if line := fmt.Sprint(dependency); choosesBuilds.MatchString(line) {
+			r.outline.fix(line)
+		} else {
+			r.outline.add("environment.yml", line, plainCondaPackage)
+		}
+	}
+
 	plain, err := yaml.Marshal(condaFile{Channels: env.Channels, Dependencies: env.Dependencies})
 	r.Files["environment.yml"] = string(plain)
 	return err
 }
 
-// readPipSections moves the lines for pip into a requirements file, which the dependencies then name.
-func (r *reader) readPipSections(file string, dependencies []any) error {
+// readPipSections moves the lines for pip into a requirements file, and returns the dependencies for conda. Pip runs after conda,
+// and not in it, because it must first get the user's projects.
+func (r *reader) readPipSections(file string, dependencies []any) (rest []any, err error) {
 	p, dir := r.newPipReader(), filepath.Dir(file)
 	hasPip := false
 
 	for _, dependency := range dependencies {
 		section, _ := dependency.(map[string]any)
 		if section["pip"] == nil {
+			rest = append(rest, dependency)
 			continue
 		}
 		lines, isList := section["pip"].([]any)
 		if !isList {
-			return fmt.Errorf(`%s: "pip:" needs a list, in which each line begins with "- "`, file)
+			return nil, fmt.Errorf(`%s: "pip:" needs a list, in which each line begins with "- "`, file)
 		}
 
 		for i, line := range lines {
 			if err := p.addLine(requirementsFile, fmt.Sprint(line), dir, dir); err != nil {
-				return fmt.Errorf("%s, entry %d for pip: %w", file, i+1, err)
+				return nil, fmt.Errorf("%s, entry %d for pip: %w", file, i+1, err)
 			}
 		}
-		section["pip"], hasPip = []string{"-r " + path.Join(WorkDir, requirementsFile)}, true
+		hasPip = true
+	}
+	if !hasPip {
+		return rest, nil
 	}
 
-	if hasPip {
-		p.finish()
+	p.finish()
+	if !slices.ContainsFunc(rest, func(d any) bool { return namesPip.MatchString(fmt.Sprint(d)) }) {
+		rest = append(rest, "pip")
 	}
-	return nil
+	return rest, nil
 }
 
 // isForeign reports whether the file was exported on another system than Linux.

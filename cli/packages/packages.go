@@ -1,17 +1,18 @@
 // Package packages reads the file of --packages, and says how its packages are installed. It asks no cluster.
 //
-// A project's own code is never installed: each job brings its own copy, to which the environment only points.
+// A project's own code is never saved: each job brings its own copy, to which the environment only points.
 package packages
 
 import (
 	"cmp"
-	_ "embed"
+	"embed"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -23,22 +24,23 @@ import (
 const (
 	// Prefix is where an environment has its packages.
 	Prefix = "/opt/env"
-	// WorkDir has [Spec.Files] during the installation.
+	// WorkDir has the files of [Spec.Pack] during the installation.
 	WorkDir = "/.ddocker-packages"
 	// LayerDir then has all that the environment adds to its base.
 	LayerDir = WorkDir + "/layer"
 
-	siteDir = "site"
+	// format is raised when the scripts make another environment of the same spec.
+	format = "2"
 	// maxFileSize bounds each file that is read, in bytes.
 	maxFileSize = 32 << 20
 	// useDockerfile ends the refusal of what only a Dockerfile can install.
 	useDockerfile = `install it with a Dockerfile, as docs/use/python.md shows`
 )
 
-// script installs a [Spec], and prints the installed versions.
+// scripts install a [Spec], beginning with install.sh.
 //
-//go:embed install.sh
-var script string
+//go:embed scripts/install.sh scripts/*.py
+var scripts embed.FS
 
 // Installer is the program that reads a kind of file.
 type Installer string
@@ -53,13 +55,16 @@ const (
 // Spec is what a file of packages asks for. It is the same for copies of a project, however they were saved.
 type Spec struct {
 	Installer Installer
-	Files     map[string]string // the installer's input by name, and below siteDir what is added to site-packages
-	Arguments []string          `json:",omitempty"` // more for the installer
-	Projects  []string          `json:",omitempty"` // the directories of the user's own packages, below the root
+	Files     map[string]string // the installer's input by name
+	Projects  []*Project        `json:",omitempty"`
 	Variables []string          `json:",omitempty"` // NAME=VALUE for the containers
 
 	// Warnings say what the installation leaves out or changes.
 	Warnings []string `json:"-"`
+
+	root      string   // absolute
+	arguments []string // for uv, from the command line
+	outline   Outline
 }
 
 // ReadFunc reads a file of at most so many bytes.
@@ -68,9 +73,7 @@ type ReadFunc func(file string, most int64) ([]byte, error)
 // reader makes a Spec.
 type reader struct {
 	Spec
-	root     string          // absolute
-	rootName *string         // see isRootProject
-	ownNames map[string]bool // of the user's own packages, normalized
+	rootName *string // see isRootProject
 	readFile ReadFunc
 }
 
@@ -89,19 +92,32 @@ var otherFormats = map[string]string{
 	"setup.cfg":      `write a requirements.txt with "pip freeze"`,
 }
 
+// lockWithChoices matches a lock of uv that is followed by extras and groups.
+var lockWithChoices = regexp.MustCompile(`(?i)^(.*uv\.lock)(\[.*\])$`)
+
+// SplitChoices splits an argument such as "uv.lock[train,cu128]".
+func SplitChoices(argument string) (file string, choices []string) {
+	if found := lockWithChoices.FindStringSubmatch(argument); found != nil {
+		return found[1], splitExtras(found[2])
+	}
+	return argument, nil
+}
+
 // Read reads a file of packages and those that it names. Root is the directory that containers have at [protocol.CodeDir].
-func Read(file, root string, readFile ReadFunc) (*Spec, error) {
+// A spec with projects is complete after [Spec.AddSources].
+func Read(argument, root string, readFile ReadFunc) (*Spec, error) {
+	file, choices := SplitChoices(argument)
 	root, err := filepath.Abs(root)
 	if err != nil {
 		return nil, err
 	}
-	r := &reader{Spec: Spec{Files: map[string]string{}}, root: resolveLinks(root), ownNames: map[string]bool{}, readFile: readFile}
+	r := &reader{Spec: Spec{Files: map[string]string{}, root: resolveLinks(root)}, readFile: readFile}
 
 	switch name := strings.ToLower(filepath.Base(file)); {
 	case otherFormats[name] != "":
 		err = fmt.Errorf("%s is no requirements.txt, uv.lock or environment.yml: %s", file, otherFormats[name])
 	case name == "uv.lock":
-		err = r.readUV(file)
+		err = r.readUV(file, choices)
 	case path.Ext(name) == ".yml", path.Ext(name) == ".yaml":
 		err = r.readConda(file)
 	default:
@@ -143,15 +159,25 @@ func (r *reader) warn(format string, values ...any) {
 	r.Warnings = append(r.Warnings, fmt.Sprintf(format, values...))
 }
 
-// Digest identifies the spec together with more that decides what gets installed.
-func (s *Spec) Digest(more ...string) string {
-	text, _ := json.Marshal(s) // cannot fail: it has only strings
-	return digest.FromString(strings.Join(append([]string{string(text)}, more...), "\x00")).String()
+// Digest identifies what the files ask for.
+func (s *Spec) Digest() string { return digestOf(s) }
+
+// Key identifies the spec together with all else that decides what gets installed on top of a base.
+func (s *Spec) Key(more []string) string { return digestOf([]any{format, s, s.arguments, more}) }
+
+func digestOf(value any) string {
+	text, _ := json.Marshal(value) // cannot fail: it has only strings and what TOML has
+	return digest.FromBytes(text).String()
 }
 
-// Command returns what installs the spec, as root in a container that has Files in [WorkDir].
-func (s *Spec) Command() []string {
-	return append([]string{"/bin/sh", "-c", script, "install", Prefix, WorkDir, LayerDir, string(s.Installer)}, s.Arguments...)
+// Command returns what installs the spec, as root in a container of the image that has the files of [Spec.Pack]. For an update,
+// the container is one of an earlier environment of that image.
+func (s *Spec) Command(image string, isUpdate bool) []string {
+	mode := "new"
+	if isUpdate {
+		mode = "update"
+	}
+	return append([]string{"/bin/sh", WorkDir + "/scripts/install.sh", Prefix, WorkDir, LayerDir, image, mode, string(s.Installer)}, s.arguments...)
 }
 
 // ListVariables returns what the environment sets, given the variables of its base. All are NAME=VALUE.

@@ -62,19 +62,22 @@ func TestRequirementsBecomeWhatPipCanInstallAnywhere(t *testing.T) {
 		{typed: "/in/the/image/a-1-py3-none-any.whl", want: "/in/the/image/a-1-py3-none-any.whl"},
 
 		// The user's own project.
-		{typed: "-e .", want: "numpy>=2", projects: "."},
-		{typed: ".[all]", want: "numpy>=2\ntqdm\nmatplotlib", projects: "."},
-		{typed: "-e file:.", want: "numpy>=2", projects: "."},
-		{typed: "-e ./plugin\n-e .", want: "scipy\nnumpy>=2", projects: "plugin ."},
-		{typed: "-e ./lib", projects: "lib", warning: "only if the file of packages lists them"},
+		{typed: "-e .", projects: "."},
+		{typed: ".[all]", projects: ".[all]"},
+		{typed: "-e file:.", projects: "."},
+		{typed: "-e ./plugin\n-e .", projects: "plugin ."},
+		{typed: "-e ./lib\nlib[x]>=1", want: "lib[x]>=1", projects: "lib"},
+		{typed: "-e lib\n-e \"plugin[all]\"", projects: "lib plugin[all]"},
+		{typed: "-e .[plots] --config-settings editable_mode=compat -C a=b", projects: ".[plots] a=b"},
+		{typed: "./lib ; os_name == 'nt'", projects: "lib os_name == 'nt'"},
 
 		// What pip freeze prints.
-		{typed: "# Editable install with no version control\n-e ROOT", want: "numpy>=2", projects: "."},
-		{typed: `-e c:\users\ann\study`, want: "numpy>=2", projects: "."},
-		{typed: "my-study @ file:///C:/Users/ann/work", want: "numpy>=2", projects: "."},
-		{typed: "-e git+ssh://git@example.com/ann/s.git@12ab#egg=my_study", want: "numpy>=2", projects: "."},
+		{typed: "# Editable install with no version control\n-e ROOT", projects: "."},
+		{typed: `-e c:\users\ann\study`, projects: "."},
+		{typed: "my-study @ file:///C:/Users/ann/work", projects: "."},
+		{typed: "-e git+ssh://git@example.com/ann/s.git@12ab#egg=my_study", projects: "."},
 		{typed: "-e git+https://example.com/bob/t.git@12ab#egg=tool", want: "-e git+https://example.com/bob/t.git@12ab#egg=tool"},
-		{typed: "my-study==0.1", want: "numpy>=2", projects: ".", warning: "is taken to be the project"},
+		{typed: "my-study==0.1", projects: ".", warning: "is taken to be the project"},
 		{typed: "-e git+https://example.com/study#egg=study", want: "-e git+https://example.com/study#egg=study"}, // only the directory has that name
 		{typed: "jax[cuda] -f https://example.com/jax.html", want: "jax[cuda] -f https://example.com/jax.html"},
 		{typed: "idna @ file:///croot/idna_1714398848350/work", want: "idna", warning: "any version is taken of idna"},
@@ -87,9 +90,14 @@ func TestRequirementsBecomeWhatPipCanInstallAnywhere(t *testing.T) {
 			"more/a.txt":            "a\n-r b.txt\n-r ../r.txt", "more/b.txt": "b",
 		})
 
+		var projects []string
+		for _, p := range spec.Projects {
+			words := append([]string{p.Dir + strings.TrimSuffix(fmt.Sprint(p.Extras), "[]")}, p.Settings...)
+			projects = append(projects, strings.TrimSpace(strings.Join(words, " ")+" "+p.Marker))
+		}
 		warnings := strings.Join(spec.Warnings, "\n")
-		if spec.Files[requirementsFile] != c.want+"\n" || strings.Join(spec.Projects, " ") != c.projects {
-			t.Errorf("%q gives %q and the projects %q", c.typed, spec.Files[requirementsFile], spec.Projects)
+		if spec.Files[requirementsFile] != c.want+"\n" || strings.Join(projects, " ") != c.projects {
+			t.Errorf("%q gives %q and the projects %q", c.typed, spec.Files[requirementsFile], projects)
 		}
 		if !strings.Contains(warnings, c.warning) || (warnings == "") != (c.warning == "") {
 			t.Errorf("%q gives the warnings %q", c.typed, warnings)
@@ -158,11 +166,10 @@ func TestALockLeavesOutTheUsersOwnPackages(t *testing.T) {
 
 	files := lock(`directory = "libs/util"`)
 	spec := mustRead(t, "uv.lock", files)
-	if !slices.Equal(spec.Arguments, []string{"--no-install-package=my-study", "--no-install-package=util"}) || spec.Files[".python-version"] == "" {
+	if spec.Files[skippedFile] != "--no-install-package=my-study\n--no-install-package=util\n" || spec.Files[".python-version"] == "" {
 		t.Errorf("%+v", spec)
 	}
-	const dirs = "/workspace/src\n/workspace\n/workspace/libs/util/src\n/workspace/libs/util\n"
-	if got := spec.Files["site/ddocker-code.pth"]; got != dirs {
+	if got := spec.Projects; len(got) != 2 || got[0].Dir != "." || got[1].Dir != "libs/util" {
 		t.Error(got)
 	}
 
@@ -211,11 +218,10 @@ prefix: C:\Users\ann\envs\study
 dependencies:
     - python=3.10
     - numpy>=2
-    - pip:
-        - -r /.ddocker-packages/requirements.txt
+    - pip
 `
 	spec := mustRead(t, "environment.yml", map[string]string{"environment.yml": export, "pyproject.toml": ownProject})
-	if spec.Files["environment.yml"] != want || spec.Files[requirementsFile] != "numpy>=2\n" || !slices.Contains(spec.ListVariables(nil), "THREADS=4") {
+	if spec.Files["environment.yml"] != want || spec.Files[requirementsFile] != "\n" || len(spec.Projects) != 1 || !slices.Contains(spec.ListVariables(nil), "THREADS=4") {
 		t.Errorf("%+v", spec)
 	}
 

@@ -28,8 +28,9 @@ var (
 	remote = regexp.MustCompile(`^((git|hg|svn|bzr)\+)?https?://|^git(\+git)?://`)
 	// localPath matches the start of a path, or the name of an archive.
 	localPath = regexp.MustCompile(`^(\.|/|\\|~|[A-Za-z]:[/\\]|file:|[\w.-]+[/\\])|^[\w.+-]+\.(whl|zip|tar\.gz)$`)
-	// pathAndExtras matches a path, its extras, and a marker or fragment that does not matter.
-	pathAndExtras = regexp.MustCompile(`^(.*?)(\[[^\]]*\])?(\s+;.*|#.*)?$`)
+	// pathAndExtras matches a path, its extras, and its marker. A fragment does not matter.
+	pathAndExtras = regexp.MustCompile(`^(.*?)(\[[^\]]*\])?(?:#[^;]*)?(?:\s*;\s*(.*))?$`)
+	buildSetting  = regexp.MustCompile(`\s+(?:--config-settings[=\s]|-C)\s*("[^"]*"|'[^']*'|\S+)`)
 	eggName       = regexp.MustCompile(`[#&]egg=([\w.-]+)`)
 
 	// buildDirectory matches the paths that "pip freeze" prints for what conda, Poetry or macOS has installed.
@@ -42,11 +43,10 @@ var (
 // pipReader joins requirements files.
 type pipReader struct {
 	*reader
-	lines        map[string][]string // by the name of pip's file
-	isRead       map[[2]string]bool  // by that name and the path
-	dependencies []string            // of the user's own packages
-	unpinned     []string
-	leftOut      []string
+	lines    map[string][]string // by the name of pip's file
+	isRead   map[[2]string]bool  // by that name and the path
+	unpinned []string
+	leftOut  []string
 }
 
 func (r *reader) newPipReader() *pipReader {
@@ -67,22 +67,16 @@ func (r *reader) readPip(file string) error {
 func (p *pipReader) finish() {
 	lines := p.lines[requirementsFile]
 
-	// A file with hashes is complete, and pip takes no line without them.
-	if !slices.ContainsFunc(lines, func(line string) bool { return strings.Contains(line, "--hash") }) {
-		lines = append(lines, p.dependencies...)
-	}
-
-	// One of the user's packages may need another. An index may have a stranger's package of that name.
-	lines = slices.DeleteFunc(lines, func(line string) bool {
-		found := requirement.FindStringSubmatch(line)
-		return found != nil && p.ownNames[normalize(found[1])]
-	})
-
 	if constraints := p.lines[constraintsFile]; len(constraints) > 0 {
 		p.Files[constraintsFile] = strings.Join(constraints, "\n") + "\n"
 		lines = append(lines, "-c "+path.Join(WorkDir, constraintsFile))
 	}
 	p.Files[requirementsFile] = strings.Join(lines, "\n") + "\n"
+	for _, file := range []string{requirementsFile, constraintsFile} {
+		for _, line := range p.lines[file] {
+			p.outline.add(file, line, plainRequirement)
+		}
+	}
 
 	if len(p.leftOut) > 0 {
 		p.warn("not installed, because they are not for Linux: %s", strings.Join(p.leftOut, ", "))
@@ -127,7 +121,7 @@ func (p *pipReader) addFile(to, file string) error {
 func (p *pipReader) addLine(to, line, fileDir, projectDir string) error {
 	line = strings.TrimSpace(line)
 	flag, value := "", line
-	if found := option.FindStringSubmatch(line); found != nil {
+	if found := option.FindStringSubmatch(buildSetting.ReplaceAllString(line, "")); found != nil {
 		flag, value = found[1]+found[2], strings.Trim(found[3], `"'`)
 	}
 
@@ -146,6 +140,9 @@ func (p *pipReader) addLine(to, line, fileDir, projectDir string) error {
 			return fmt.Errorf("the directory %q is on this machine only: %s", value, useDockerfile)
 		}
 	case "-e", "--editable":
+		if !localPath.MatchString(value) && !strings.Contains(value, ":") { // only a URL or a directory can be editable
+			value = "./" + value
+		}
 		line, err = p.convertSource(line, "", value, projectDir)
 	default:
 		line, err = p.convertRequirement(line, projectDir)
@@ -178,7 +175,7 @@ func (p *pipReader) convertRequirement(line, projectDir string) (string, error) 
 	}
 	if p.isRootProject(name) && strings.HasPrefix(rest, "==") { // "conda env export" and "pip list" print an editable project like this
 		p.warn("%s is taken to be the project in %s, and is not installed from an index", name, p.root)
-		return "", p.addOwn(p.root, extras)
+		return "", p.addOwn(p.root, extras, "", line)
 	}
 	if hasMarker := strings.Contains(rest, ";"); notForLinux.MatchString(normalize(name)) && !hasMarker {
 		p.leftOut = append(p.leftOut, name)
@@ -194,7 +191,7 @@ func (p *pipReader) convertSource(line, named, source, projectDir string) (strin
 	if !localPath.MatchString(source) {
 		// For the user's own editable project, "pip freeze" prints the repository of which it is a clone.
 		if egg := eggName.FindStringSubmatch(source); egg != nil && strings.HasPrefix(line, "-") && p.isRootProject(egg[1]) {
-			return "", p.addOwn(p.root, "")
+			return "", p.addOwn(p.root, "", "", line)
 		}
 		if strings.Contains(source, "ssh://") || strings.HasPrefix(source, "git+git@") {
 			return "", errors.New(`the installer has no keys for ssh: write git+https://${TOKEN}@HOST/PATH, and add --secret TOKEN`)
@@ -213,15 +210,15 @@ func (p *pipReader) convertSource(line, named, source, projectDir string) (strin
 		return line, err
 	}
 
-	parts := pathAndExtras.FindStringSubmatch(source)
+	parts := pathAndExtras.FindStringSubmatch(buildSetting.ReplaceAllString(source, ""))
 	where, extras := toPath(parts[1]), extras+parts[2]
 	dir := joinPath(projectDir, where)
 	_, err := os.Stat(dir)
 	switch isElsewhere := err != nil; {
-	case p.addProject(dir):
-		return "", p.addOwn(dir, extras)
+	case p.isOfCode(dir):
+		return "", p.addOwn(dir, extras, parts[3], line)
 	case p.isRootProject(name), isElsewhere && p.isCopyOfRoot(path.Base(where)): // the file was frozen in another copy of the project
-		return "", p.addOwn(p.root, extras)
+		return "", p.addOwn(p.root, extras, parts[3], line)
 	case isInImage(where) && !strings.HasPrefix(line, "-"):
 		return line, nil
 	}
@@ -233,12 +230,21 @@ func (p *pipReader) isCopyOfRoot(dir string) bool {
 	return p.isRootProject(dir) || strings.EqualFold(dir, filepath.Base(p.root))
 }
 
-// addOwn adds one of the user's own packages.
-func (p *pipReader) addOwn(dir, extras string) error {
-	p.addProject(dir)
-	lines, err := p.listDependencies(dir, splitExtras(extras))
-	p.dependencies = append(p.dependencies, lines...)
-	return err
+// addOwn adds one of the user's own packages, which the line names.
+func (p *pipReader) addOwn(dir, extras, marker, line string) error {
+	project, err := p.addProject(dir)
+	if err != nil {
+		return err
+	}
+	project.Extras, project.Marker = append(project.Extras, splitExtras(extras)...), marker
+
+	// The other modes of setuptools keep links beside the code, which no job has.
+	for _, found := range buildSetting.FindAllStringSubmatch(line, -1) {
+		if setting := strings.Trim(found[1], `"'`); !strings.HasPrefix(normalize(setting), "editable-mode=") {
+			project.Settings = append(project.Settings, setting)
+		}
+	}
+	return nil
 }
 
 // toPath returns a path or the URL of a file as a path with slashes.

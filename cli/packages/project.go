@@ -3,35 +3,81 @@ package packages
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"os"
-	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/BurntSushi/toml"
-
-	"ddocker/protocol"
 )
 
-// pyproject has those parts of a pyproject.toml that decide what is installed. Changing any other part builds nothing.
+// Project is one of the user's own packages. If it has no Table and is not built, Python only searches its directory.
+type Project struct {
+	Dir      string        // below the root, with slashes
+	Table    *projectTable `json:",omitempty"`
+	Extras   []string      `json:",omitempty"`
+	Marker   string        `json:",omitempty"`
+	Settings []string      `json:",omitempty"` // pip's --config-settings
+	Locked   string        `json:",omitempty"` // its path in uv.lock
+
+	// IsBuilt says that only its backend knows what it installs. The installer then gets its files.
+	IsBuilt bool `json:",omitempty"`
+	// Inputs is the digest of what decides the build, and BuildFiles are the programs among that. See [Spec.AddSources].
+	Inputs        string   `json:",omitempty"`
+	BuildFiles    []string `json:",omitempty"`
+	TaggedVersion string   `json:",omitempty"` // for a backend that would ask git
+
+	backend string   // its tables in pyproject.toml, as text
+	sent    []string // its files, below the root
+	links   []string // the URLs in its dependencies
+}
+
+// IsInstalled reports whether the environment makes Python prefer the project to any other copy.
+func (p *Project) IsInstalled() bool { return p.IsBuilt || p.Table != nil }
+
+// pyproject has those parts of a pyproject.toml that can decide what is installed.
 type pyproject struct {
 	Project *projectTable  `toml:"project"`
-	Build   *struct{}      `toml:"build-system"`
+	Build   map[string]any `toml:"build-system,omitempty"`
 	Groups  map[string]any `toml:"dependency-groups,omitempty"`
-	Tool    struct {
-		UV map[string]any `toml:"uv,omitempty"`
-	} `toml:"tool"`
+	Tool    map[string]any `toml:"tool,omitempty"`
 }
 
 type projectTable struct {
-	Name           string              `toml:"name"`
-	Version        string              `toml:"version,omitempty"`
-	Dynamic        []string            `toml:"dynamic,omitempty"`
-	RequiresPython string              `toml:"requires-python,omitempty"`
-	Dependencies   []string            `toml:"dependencies,omitempty"`
-	Extras         map[string][]string `toml:"optional-dependencies,omitempty"`
+	Name           string                       `toml:"name"`
+	Version        string                       `toml:"version,omitempty"`
+	Dynamic        []string                     `toml:"dynamic,omitempty" json:",omitempty"`
+	RequiresPython string                       `toml:"requires-python,omitempty" json:",omitempty"`
+	Dependencies   []string                     `toml:"dependencies,omitempty" json:",omitempty"`
+	Extras         map[string][]string          `toml:"optional-dependencies,omitempty" json:",omitempty"`
+	Scripts        map[string]string            `toml:"scripts,omitempty" json:",omitempty"`
+	GUIScripts     map[string]string            `toml:"gui-scripts,omitempty" json:",omitempty"`
+	EntryPoints    map[string]map[string]string `toml:"entry-points,omitempty" json:",omitempty"`
+}
+
+var (
+	// plainBackend matches the backends that, without settings, install the package in a project's directory or in its src.
+	plainBackend = regexp.MustCompile(`^(|setuptools\.build_meta.*|hatchling\.build|flit_core\.buildapi|uv_build|poetry\.core\.masonry\.api|pdm\.backend)$`)
+	plainVersion = regexp.MustCompile(`^\d[\da-z.+]*$`)
+	// backendTable matches the tables below "tool" that have settings of a backend.
+	backendTable = regexp.MustCompile(`^(setuptools.*|hatch\.(build|version|metadata)|flit\..*|pdm\.(build|version)|uv\.build-backend|` +
+		`poetry\.(name|version|packages|build|dependencies|extras|scripts|plugins)|(maturin|scikit-build|versioneer|.*dynamic-versioning)\..*)$`)
+)
+
+// listBackendSettings returns those settings of tools that a backend reads. A change of any other builds nothing.
+func (p *pyproject) listBackendSettings() map[string]any {
+	settings := map[string]any{}
+	for tool, value := range p.Tool {
+		table, _ := value.(map[string]any)
+		for key, setting := range table {
+			if name := tool + "." + key; backendTable.MatchString(name) {
+				settings[name] = setting
+			}
+		}
+	}
+	return settings
 }
 
 // readProject returns the pyproject.toml in a directory, which is empty if there is none.
@@ -67,30 +113,50 @@ var separators = regexp.MustCompile(`[-_.]+`)
 
 func normalize(name string) string { return separators.ReplaceAllString(strings.ToLower(name), "-") }
 
-// addProject notes a directory as one of the user's own packages. It reports false for anything but a directory of the root.
-func (r *reader) addProject(dir string) bool {
+// isOfCode reports whether a path is a directory of the root.
+func (r *reader) isOfCode(dir string) bool {
+	info, err := os.Stat(dir)
+	return err == nil && info.IsDir() && FindBelow(r.root, dir) != ""
+}
+
+// addProject notes a directory of the root as one of the user's own packages, unless it is noted.
+func (r *reader) addProject(dir string) (*Project, error) {
 	below := FindBelow(r.root, dir)
-	if info, err := os.Stat(dir); below == "" || err != nil || !info.IsDir() {
-		return false
+	if at := slices.IndexFunc(r.Projects, func(p *Project) bool { return p.Dir == below }); at >= 0 {
+		return r.Projects[at], nil
 	}
 
-	if slices.Contains(r.Projects, below) {
-		return true
+	p, err := r.readProject(dir)
+	if err != nil {
+		return nil, err
 	}
-	r.Projects = append(r.Projects, below)
-
-	// As after "pip install -e", the directories come after the installed packages, and the project can ask for its own version.
-	in := path.Join(protocol.CodeDir, below)
-	r.Files[siteDir+"/ddocker-code.pth"] += in + "/src\n" + in + "\n"
-	if p, err := r.readProject(dir); err == nil && p.Project != nil && requirement.MatchString(p.Project.Name) {
-		name, version := normalize(p.Project.Name), cmp.Or(p.Project.Version, "0")
-		r.ownNames[name] = true
-
-		info := strings.NewReplacer("-", "_", "/", "_").Replace(name) + "-0.dist-info/"
-		r.Files[siteDir+"/"+info+"METADATA"] = fmt.Sprintf("Metadata-Version: 2.1\nName: %s\nVersion: %s\n", name, version)
-		r.Files[siteDir+"/"+info+"RECORD"] = info + "METADATA,,\n" + info + "RECORD,,\n"
+	config, err := r.readOptional(filepath.Join(dir, "setup.cfg"))
+	if err != nil {
+		return nil, err
 	}
-	return true
+	backend, _ := p.Build["build-backend"].(string)
+	if backend == "mesonpy" {
+		return nil, fmt.Errorf("the project in %s is built by Meson, which needs its build directory in every job: %s", dir, useDockerfile)
+	}
+
+	// What a pyproject.toml states in full needs no backend, and so no download and no files.
+	project, settings := &Project{Dir: below, Table: p.Project}, p.listBackendSettings()
+	_, noSetup := os.Stat(filepath.Join(dir, "setup.py"))
+	project.IsBuilt = noSetup == nil || strings.Contains(config, "[options") || len(settings) > 0 || !plainBackend.MatchString(backend)
+	if table := p.Project; table != nil {
+		if len(table.Dynamic) == 0 {
+			table.Version = cmp.Or(table.Version, "0")
+		}
+		project.IsBuilt = project.IsBuilt || len(table.Dynamic) > 0 || !plainVersion.MatchString(table.Version)
+		needs := slices.Concat(slices.AppendSeq([][]string{table.Dependencies}, maps.Values(table.Extras))...)
+		project.links = link.FindAllString(strings.Join(needs, "\n"), -1)
+	} else if p.Build != nil {
+		project.IsBuilt = true
+	}
+
+	project.backend = fmt.Sprint(p.Build, settings)
+	r.Projects = append(r.Projects, project)
+	return project, nil
 }
 
 // resolveLinks returns a path that does not exist as it is.
@@ -99,48 +165,6 @@ func resolveLinks(name string) string {
 		return resolved
 	}
 	return name
-}
-
-// listDependencies returns the requirements of one of the user's own packages, with those of some extras.
-func (r *reader) listDependencies(dir string, extras []string) (lines []string, err error) {
-	p, err := r.readProject(dir)
-	if err != nil {
-		return nil, err
-	}
-	if p.Project == nil || slices.Contains(p.Project.Dynamic, "dependencies") {
-		r.warn("the dependencies of the project in %s are installed only if the file of packages lists them, because no pyproject.toml there does", dir)
-	}
-	if p.Project == nil {
-		return nil, nil
-	}
-
-	byExtra := map[string][]string{"": p.Project.Dependencies}
-	for name, list := range p.Project.Extras {
-		byExtra[normalize(name)] = list
-	}
-
-	isDone := map[string]bool{}
-	for pending := append([]string{""}, extras...); len(pending) > 0; pending = pending[1:] {
-		extra := normalize(pending[0])
-		if isDone[extra] {
-			continue
-		}
-		isDone[extra] = true
-
-		list, exists := byExtra[extra]
-		if !exists {
-			r.warn("the pyproject.toml in %s does not list the extra %q", dir, extra)
-		}
-		for _, line := range list {
-			// An extra such as "all" names the project itself, which an index may have from a stranger.
-			if found := requirement.FindStringSubmatch(line); found != nil && normalize(found[1]) == normalize(p.Project.Name) {
-				pending = append(pending, splitExtras(found[2])...)
-			} else {
-				lines = append(lines, line)
-			}
-		}
-	}
-	return lines, nil
 }
 
 // splitExtras reads a list such as "[dev, test]".

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -12,19 +13,23 @@ import (
 	"github.com/BurntSushi/toml"
 )
 
+// skippedFile has the arguments with which uv leaves out the user's own packages.
+const skippedFile = "skipped.txt"
+
 // uvLock is the part of a uv.lock that says where the packages come from, and what the project asked for.
 type uvLock struct {
-	Version int
-	Package []struct {
-		Name     string
-		Source   struct{ Registry, Git, Path, Directory, Editable, Virtual string }
-		Metadata struct {
+	Version        int
+	RequiresPython string `toml:"requires-python"`
+	Package        []struct {
+		Name, Version string
+		Source        struct{ Registry, Git, URL, Path, Directory, Editable, Virtual string }
+		Metadata      struct {
 			Requires []struct{ Name, Specifier string } `toml:"requires-dist"`
 		}
 	}
 }
 
-func (r *reader) readUV(file string) error {
+func (r *reader) readUV(file string, choices []string) error {
 	r.Installer = UV
 	dir := filepath.Dir(file)
 
@@ -42,9 +47,11 @@ func (r *reader) readUV(file string) error {
 	if err != nil {
 		return err
 	}
-	if err := r.checkLock(file, &lock, project); err != nil {
+	if err := cmp.Or(r.checkLock(file, &lock, project.Project), r.choose(&project, choices)); err != nil {
 		return err
 	}
+	r.outline.fix(lock.RequiresPython)
+	r.Files[skippedFile] = ""
 
 	for _, p := range lock.Package {
 		source := p.Source
@@ -53,12 +60,49 @@ func (r *reader) readUV(file string) error {
 		switch {
 		case strings.HasPrefix(source.Git, "ssh://"):
 			return fmt.Errorf("%s: the installer has no keys for ssh, from where %s comes: use an https URL, or %s", file, p.Name, useDockerfile)
-		case own != "" && r.addProject(joinPath(dir, own)):
-			r.Arguments = append(r.Arguments, "--no-install-package="+p.Name)
+		case own != "" && r.isOfCode(joinPath(dir, own)):
+			added, err := r.addProject(joinPath(dir, own))
+			if err != nil {
+				return err
+			}
+			if added.Locked = own; source.Virtual != "" { // uv installs only its dependencies
+				*added = Project{Dir: added.Dir}
+			}
+			r.Files[skippedFile] += "--no-install-package=" + normalize(p.Name) + "\n"
 		case own != "", local != "" && !remote.MatchString(local) && !isInImage(local):
 			return fmt.Errorf("%s: %s comes from %q, which is no directory of the code in %s: move its source there, or %s", file, p.Name, local, r.root, useDockerfile)
+		default:
+			r.outline.addLocked(p.Name, p.Version, cmp.Or(source.Git, source.URL, local))
 		}
 	}
+	return nil
+}
+
+// choose makes uv install extras and groups. A name that is both means both.
+func (r *reader) choose(p *pyproject, choices []string) error {
+	var extras []string
+	if p.Project != nil {
+		extras = slices.Sorted(maps.Keys(p.Project.Extras))
+	}
+	groups := slices.Sorted(maps.Keys(p.Groups))
+	if len(extras) > 0 && len(choices) == 0 {
+		r.warn(`the project's extras are not installed: to get some, write --packages "uv.lock[%s]"`, extras[0])
+	}
+
+	for _, choice := range choices {
+		isMeant := func(name string) bool { return normalize(name) == normalize(choice) }
+		isExtra, isGroup := slices.ContainsFunc(extras, isMeant), slices.ContainsFunc(groups, isMeant)
+		if !isExtra && !isGroup {
+			return fmt.Errorf("pyproject.toml has no extra or group %q: it has %s", choice, cmp.Or(strings.Join(slices.Concat(extras, groups), ", "), "none"))
+		}
+		if isExtra {
+			r.arguments = append(r.arguments, "--extra="+normalize(choice))
+		}
+		if isGroup {
+			r.arguments = append(r.arguments, "--group="+normalize(choice))
+		}
+	}
+	r.arguments = slices.Compact(slices.Sorted(slices.Values(r.arguments)))
 	return nil
 }
 
@@ -66,9 +110,6 @@ func (r *reader) readUV(file string) error {
 func (r *reader) checkLock(file string, lock *uvLock, project *projectTable) error {
 	if project == nil {
 		return nil
-	}
-	if len(project.Extras) > 0 {
-		r.warn(`the project's extras are not installed: for those, write a requirements.txt with "uv export --extra NAME -o requirements.txt"`)
 	}
 
 	isLocked, isFromIndex, wasAsked := map[string]bool{}, map[string]bool{}, map[[2]string]bool{}
@@ -109,31 +150,42 @@ func sortClauses(specifier string) string {
 	return strings.Join(slices.Sorted(slices.Values(clauses)), ",")
 }
 
-// addUVProject adds the other files that "uv sync" reads. The project is nil for a workspace that only has members.
-func (r *reader) addUVProject(dir string) (*projectTable, error) {
-	p, err := r.readProject(dir)
-	if err != nil {
-		return nil, err
+// addUVProject adds the other files that "uv sync" reads. A workspace that only has members has no table of a project.
+func (r *reader) addUVProject(dir string) (p pyproject, err error) {
+	if p, err = r.readProject(dir); err != nil {
+		return p, err
 	}
-	if p.Project == nil && p.Tool.UV == nil && p.Groups == nil {
-		return nil, fmt.Errorf("uv.lock needs the project's pyproject.toml beside it, in %s", dir)
+	settings, _ := p.Tool["uv"].(map[string]any)
+	if p.Project == nil && settings == nil && p.Groups == nil {
+		return p, fmt.Errorf("uv.lock needs the project's pyproject.toml beside it, in %s", dir)
 	}
 
-	p.Build = nil // nothing is built
-	text, err := toml.Marshal(p)
+	// "uv sync" builds none of the user's projects.
+	plain := pyproject{Project: p.Project, Groups: p.Groups}
+	if settings != nil {
+		plain.Tool = map[string]any{"uv": settings}
+	}
+	text, err := toml.Marshal(plain)
 	if err != nil {
-		return nil, err
+		return p, err
 	}
 	r.Files["pyproject.toml"] = string(text)
+
+	// What these two decide is in the lock.
+	settings = maps.Clone(settings)
+	delete(settings, "dev-dependencies")
+	delete(settings, "sources")
+	r.outline.fix(fmt.Sprint(settings))
 
 	for _, name := range []string{".python-version", "uv.toml"} {
 		text, err := r.readOptional(filepath.Join(dir, name))
 		if err != nil {
-			return nil, err
+			return p, err
 		}
 		if text != "" {
 			r.Files[name] = text
+			r.outline.fix(name, text)
 		}
 	}
-	return p.Project, nil
+	return p, nil
 }

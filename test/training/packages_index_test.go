@@ -33,8 +33,8 @@ type index struct {
 	downloads map[string]int // by the file's base name
 }
 
-// serveIndex serves small wheels, a wheel of the real uv, and conda-forge's Python.
-func serveIndex(t *testing.T, h *lab.Host, tools string) *index {
+// serveIndex serves small wheels, a wheel of the real uv, conda-forge's Python, and what the functions add.
+func serveIndex(t *testing.T, h *lab.Host, tools string, more ...func(*index)) *index {
 	t.Helper()
 	x := &index{files: map[string][]byte{}, downloads: map[string]int{}}
 
@@ -45,6 +45,9 @@ func serveIndex(t *testing.T, h *lab.Host, tools string) *index {
 	x.addWheel("uv", "1.0", "", map[string][]byte{"uv-1.0.data/scripts/uv": uv})
 	for _, w := range [][3]string{{"alpha", "1.0", "beta"}, {"alpha", "2.0", "beta"}, {"beta", "1.0"}, {"gamma", "1.0"}, {"wheel", "9.0"}} {
 		x.addWheel(w[0], w[1], w[2], map[string][]byte{w[0] + "/__init__.py": fmt.Appendf(nil, "__version__ = %q\n", w[1])})
+	}
+	for _, add := range more {
+		add(x)
 	}
 
 	x.host, _, _ = strings.Cut(h.Address(t), ":")
@@ -59,8 +62,8 @@ func serveIndex(t *testing.T, h *lab.Host, tools string) *index {
 func (x *index) addWheel(name, version, needs string, files map[string][]byte) {
 	info := name + "-" + version + ".dist-info/"
 	files[info+"METADATA"] = fmt.Appendf(nil, "Metadata-Version: 2.1\nName: %s\nVersion: %s\n", name, version)
-	if needs != "" {
-		files[info+"METADATA"] = fmt.Appendf(files[info+"METADATA"], "Requires-Dist: %s\n", needs)
+	for need := range strings.FieldsSeq(needs) {
+		files[info+"METADATA"] = fmt.Appendf(files[info+"METADATA"], "Requires-Dist: %s\n", need)
 	}
 	files[info+"WHEEL"] = []byte("Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n")
 	record := []byte(info + "RECORD,,\n")

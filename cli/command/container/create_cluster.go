@@ -33,7 +33,7 @@ func addClusterFlags(a *command.App, c *cobra.Command, o *CreateOptions) {
 	f.StringVar(&o.Code.Dir, "code", o.Code.Dir, "Copy `DIR` to "+code.Dir+" in the container")
 	f.BoolVar(&o.Code.none, "no-code", false, "Send no directory")
 	f.BoolVarP(&o.Code.Yes, "yes", "y", false, "Send the directory even if it is over "+image.FormatCodeSize(image.LargeCode))
-	f.Func("packages", "Add the Python packages in `FILE` to the image: a requirements.txt, uv.lock or environment.yml", o.Packages.set)
+	f.Func("packages", "Add the Python packages in `FILE` to the image: a requirements.txt, uv.lock[EXTRA,...] or environment.yml", o.Packages.set)
 	f.StringArrayVar(&o.data, "data", nil, "Mount a dataset read-only, as `NAME[@VERSION]:/PATH`")
 	f.StringArrayVar(&o.secrets, "secret", nil, secretUsage)
 	f.StringVar(&o.backup, "backup", "", backup.FlagUsage)

@@ -28,7 +28,7 @@ func (o *CodeFlags) Sends() bool { return o.Dir != "" && !o.none }
 // start of a relative one. The tree is nil if nothing is sent.
 func (o *CreateOptions) ReadFiles(ctx context.Context, a *command.App) (tree *code.Tree, err error) {
 	if !o.Code.Sends() {
-		return nil, o.readPackages(a, nil)
+		return nil, o.readPackages(ctx, a, nil)
 	}
 
 	// The cluster is asked meanwhile, so that no submit waits for it.
@@ -56,7 +56,7 @@ func (o *CreateOptions) ReadFiles(ctx context.Context, a *command.App) (tree *co
 	if err := o.NewPathCheck(a, tree).Check(&config, o.Request.HostConfig); err != nil {
 		return nil, err
 	}
-	return tree, o.readPackages(a, tree)
+	return tree, o.readPackages(ctx, a, tree)
 }
 
 // addsToImage reports whether the container gets code or packages on top of the image that the user has named.

@@ -90,8 +90,11 @@ func (o *CreateOptions) findImportDirs(tree *code.Tree, env []string) (dirs []st
 		}
 	}
 
-	// Nothing tells what an image has installed, so that holds for every project that can be installed.
-	if tree.Has("pyproject.toml") || tree.Has("setup.py") || tree.Has("setup.cfg") {
+	// Nothing tells what an image has installed, so that holds for every project that can be installed. An environment that has
+	// installed it needs no help, and PYTHONPATH would put the project's other directories before the packages.
+	isProject := tree.Has("pyproject.toml") || tree.Has("setup.py") || tree.Has("setup.cfg")
+	isSettled := o.Packages.installsRoot() && findVariable(env, "PYTHONPATH") == ""
+	if isProject && !isSettled {
 		for _, f := range tree.Files {
 			dir, name := path.Split(f.Path)
 			if top := path.Dir(path.Clean(dir)); name == "__init__.py" && dir != "" && dir != "tests/" && (top == "." || top == "src") {

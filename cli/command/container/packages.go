@@ -4,11 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/url"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/rogpeppe/go-internal/lockedfile"
@@ -20,12 +17,6 @@ import (
 	"ddocker/cli/packages"
 	"ddocker/cli/platform"
 	"ddocker/protocol"
-)
-
-var (
-	// installerSetting matches the variables that configure pip, uv and conda.
-	installerSetting = regexp.MustCompile(`^(PIP|UV|CONDA|MAMBA)_`)
-	proxySetting     = regexp.MustCompile(`(?i)^\w+_proxy=`)
 )
 
 // PackagesFlag is --packages.
@@ -48,76 +39,82 @@ func (f *PackagesFlag) set(file string) error {
 	return nil
 }
 
+// installsRoot reports whether the directory that is sent is a project of the environment.
+func (f *PackagesFlag) installsRoot() bool {
+	return f.spec != nil && slices.ContainsFunc(f.spec.Projects, func(p *packages.Project) bool { return p.Dir == "." && p.IsInstalled() })
+}
+
 // readPackages reads the file of --packages, if there is one. The tree is nil if no directory is sent.
-func (o *CreateOptions) readPackages(a *command.App, tree *code.Tree) (err error) {
+func (o *CreateOptions) readPackages(ctx context.Context, a *command.App, tree *code.Tree) (err error) {
 	flag := &o.Packages
 	if flag.File == "" {
 		return nil
 	}
 
-	root := filepath.Dir(flag.File)
+	file, _ := packages.SplitChoices(flag.File)
+	root := filepath.Dir(file)
 	if tree != nil {
 		root = tree.Root
 	}
 	if flag.spec, err = packages.Read(flag.File, root, a.ReadLimited); err != nil {
 		return err
 	}
-
-	flag.path = packages.FindBelow(root, flag.File)
+	flag.path = packages.FindBelow(root, file)
 	if whole, err := filepath.Abs(root); err == nil { // otherwise lists show only the file
 		flag.project = filepath.Base(whole)
 	}
-	if tree == nil && len(flag.spec.Projects) > 0 {
-		a.Warn("--packages installs only the project's dependencies: send the project itself with --code, or mount it at " + code.Dir)
+	if len(flag.spec.Projects) == 0 {
+		return nil
 	}
-	for _, dir := range flag.spec.Projects {
-		if tree != nil && dir != "." && !slices.ContainsFunc(tree.Files, func(f code.File) bool { return isBelow(f.Path, dir) }) {
+
+	if tree == nil {
+		a.Warn("--packages does not save the project's code: send it with --code, or mount it at " + code.Dir)
+		if !slices.ContainsFunc(flag.spec.Projects, func(p *packages.Project) bool { return p.IsBuilt }) {
+			return nil
+		}
+		if tree, err = code.Scan(ctx, root, a.System); err != nil {
+			return err
+		}
+	}
+	for _, p := range flag.spec.Projects {
+		if p.Dir != "." && !slices.ContainsFunc(tree.Files, func(f code.File) bool { return isBelow(f.Path, p.Dir) }) {
 			return fmt.Errorf(`--packages: %s needs %s, of which no file is sent: if it is ignored, add the line %q to %s; if it is an empty submodule, run "git submodule update --init"`,
-				flag.File, dir, "!/"+dir, code.IgnoreFile)
+				flag.File, p.Dir, "!/"+p.Dir, code.IgnoreFile)
 		}
 	}
-	return nil
+	return addSources(ctx, a, flag.spec, tree)
 }
 
-// listInstallerVariables returns those of the container's variables that the installer gets. Settings decide what is installed.
-// Secrets and proxies only give access, so that changing them builds nothing.
-func (o *CreateOptions) listInstallerVariables() (settings, access []string) {
-	secrets := strings.Split(o.Request.Config.Labels[protocol.LabelSecrets], ",")
-	for _, variable := range o.Request.Config.Env {
-		name, _, _ := strings.Cut(variable, "=")
-		if slices.Contains(secrets, name) || proxySetting.MatchString(variable) {
-			access = append(access, variable)
-		} else if installerSetting.MatchString(name) {
-			settings = append(settings, variable)
-		}
+func addSources(ctx context.Context, a *command.App, spec *packages.Spec, tree *code.Tree) error {
+	sent := make([]string, len(tree.Files))
+	for i, f := range tree.Files {
+		sent[i] = f.Path
 	}
-	slices.Sort(settings)
-	return settings, access
-}
-
-// digestPackages identifies all that decides what is installed on top of a base.
-func (o *CreateOptions) digestPackages() string {
-	settings, _ := o.listInstallerVariables()
-	return o.Packages.spec.Digest(settings...)
-}
-
-// findEnvironment returns the user's image with the packages on top of o's image, which may be missing.
-func (o *CreateOptions) findEnvironment(ctx context.Context, cluster *apiclient.Connection) (found protocol.Environment, err error) {
-	err = cluster.Get(ctx, protocol.PathEnvironment, url.Values{"fromImage": {o.Image}, "digest": {o.digestPackages()}}, &found)
-	return found, err
+	return spec.AddSources(ctx, sent, a.ReadLimited)
 }
 
 // useEnvironment gives o the image with its packages, and builds that if it is missing.
 func (o *CreateOptions) useEnvironment(ctx context.Context, a *command.App, cluster *apiclient.Connection) error {
-	var found protocol.Environment
+	w := o.wantEnvironment(a, cluster)
+	if err := w.findCommits(ctx, true); err != nil {
+		return err
+	}
+
+	var found keyedEnvironment
 	err := image.WithImage(ctx, a, cluster, o.Image, o.Pull, func() (err error) {
-		found, err = o.findEnvironment(ctx, cluster)
+		if err = w.findCUDA(ctx); err == nil {
+			found, err = w.find(ctx)
+		}
 		return err
 	})
 	if err == nil && !found.Exists {
-		found, err = o.buildOnce(ctx, a, cluster, found.Name)
+		found, err = w.buildOnce(ctx, found.Name)
 	}
 	if err != nil {
+		return err
+	}
+	w.remember(found)
+	if err := w.checkCPUBuilds(ctx, found); err != nil {
 		return err
 	}
 
@@ -130,39 +127,57 @@ func (o *CreateOptions) useEnvironment(ctx context.Context, a *command.App, clus
 
 // PlanEnvironment is useEnvironment for a dry run. It says what would be installed, and reports whether the environment exists.
 func (o *CreateOptions) PlanEnvironment(ctx context.Context, a *command.App, cluster *apiclient.Connection, hasBase bool) (exists bool, err error) {
-	var found protocol.Environment
+	w := o.wantEnvironment(a, cluster)
+	if err := w.findCommits(ctx, false); err != nil {
+		fmt.Fprintf(a.Stderr, "Whether the packages of %s are installed is unknown: %s.\n", o.Packages.File, err)
+		return false, nil
+	}
+
+	var found keyedEnvironment
 	if hasBase {
-		if found, err = o.findEnvironment(ctx, cluster); err != nil {
+		if err = w.findCUDA(ctx); err == nil {
+			found, err = w.find(ctx)
+		}
+		if err != nil {
 			return false, err
 		}
 	}
-
 	if found.Exists {
+		if err := w.checkCPUBuilds(ctx, found); err != nil {
+			return false, err
+		}
 		o.Image = found.Name
 		fmt.Fprintf(a.Stderr, "The packages of %s are installed already, in %s.\n", o.Packages.File, found.Name)
 		return true, nil
 	}
 
-	for _, warning := range o.Packages.spec.Warnings {
+	for _, warning := range w.spec.Warnings {
 		a.Warn(warning)
 	}
-	fmt.Fprintf(a.Stderr, "The packages of %s would be installed first, with %s.\n", o.Packages.File, o.Packages.spec.Installer)
+	if earlier, _ := w.findEarlier(ctx); earlier.Exists {
+		fmt.Fprintf(a.Stderr, "The environment of %s would be updated first, with %s.\n", o.Packages.File, w.spec.Installer)
+	} else {
+		fmt.Fprintf(a.Stderr, "The packages of %s would be installed first, with %s.\n", o.Packages.File, w.spec.Installer)
+	}
 	return false, nil
 }
 
 // buildOnce returns the environment once it exists. Of the commands that one user starts at the same time, one builds and the others wait.
-func (o *CreateOptions) buildOnce(ctx context.Context, a *command.App, cluster *apiclient.Connection, name string) (protocol.Environment, error) {
-	unlock, err := lockEnvironment(ctx, a, name)
+func (w *wanted) buildOnce(ctx context.Context, name string) (keyedEnvironment, error) {
+	unlock, err := lockEnvironment(ctx, w.a, name)
 	if err != nil {
-		return protocol.Environment{}, err
+		return keyedEnvironment{}, err
 	}
 	defer unlock()
 
-	found, err := o.findEnvironment(ctx, cluster)
+	found, err := w.find(ctx)
 	if err != nil || found.Exists {
 		return found, err
 	}
-	return o.buildEnvironment(ctx, a, cluster)
+	if found, err = w.build(ctx, found); err == nil {
+		w.remember(found) // for those who wait
+	}
+	return found, err
 }
 
 // lockEnvironment waits until no other command with this home builds the environment. The lock only saves work, so a home that
@@ -207,14 +222,20 @@ func (f *PackagesFlag) DiffersFrom(labels map[string]string) bool {
 
 // RefuseChangedPackages refuses new code for a job if its file of packages is no longer what the job's environment has.
 // Image and labels are those of one of its members.
-func RefuseChangedPackages(a *command.App, job, image string, labels map[string]string, tree *code.Tree) error {
+func RefuseChangedPackages(ctx context.Context, a *command.App, job, image string, labels map[string]string, tree *code.Tree) error {
 	file := labels[protocol.LabelPackagesFile]
 	if !protocol.FindSubmittedImage(image, "", labels).HasPackages || !filepath.IsLocal(file) {
 		return nil
 	}
 
 	spec, err := packages.Read(filepath.Join(tree.Root, file), tree.Root, a.ReadLimited)
+	if err == nil {
+		err = addSources(ctx, a, spec, tree)
+	}
 	if err == nil && spec.Digest() != labels[protocol.LabelPackages] {
+		if len(spec.Projects) > 0 {
+			file += " or what its projects install"
+		}
 		err = fmt.Errorf("%s has changed, and job %s cannot get other packages: to get them, repeat its submit with --rerun; to keep the old ones, undo that change", file, job)
 	}
 	return err

@@ -1,15 +1,14 @@
 package container
 
 import (
-	"archive/tar"
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -17,7 +16,6 @@ import (
 	"github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/pkg/stdcopy"
-	apiversions "github.com/moby/moby/client/pkg/versions"
 
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
@@ -36,62 +34,101 @@ const generatedImages = "reference=*.ddocker/*"
 // removalPatience is how long a command waits for the installer's container to go away.
 const removalPatience = 5 * time.Second
 
-// installation is a running container in which packages are installed.
+// installation is a container in which packages are installed.
 type installation struct {
-	*CreateOptions
-	a        *command.App
-	cluster  *apiclient.Connection
+	*wanted
+	// earlier is the environment that is updated. If it does not exist, it only says which hosts have the base.
+	earlier  keyedEnvironment
 	progress io.Writer
 	id       string
 }
 
-// buildEnvironment installs the packages on top of o's image, and saves the result.
-func (o *CreateOptions) buildEnvironment(ctx context.Context, a *command.App, cluster *apiclient.Connection) (made protocol.Environment, err error) {
-	for _, warning := range o.Packages.spec.Warnings {
-		a.Warn(warning)
+// build makes the missing environment: by an update of the last one if the rules allow that, and otherwise on top of the base.
+func (w *wanted) build(ctx context.Context, missing keyedEnvironment) (made keyedEnvironment, err error) {
+	if err := w.checkSweep(nil); err != nil {
+		return made, err
+	}
+	for _, warning := range w.spec.Warnings {
+		w.a.Warn(warning)
 	}
 
-	i, held := &installation{CreateOptions: o, a: a, cluster: cluster, progress: a.Stderr}, new(bytes.Buffer)
-	if o.Pull.Quiet {
-		i.progress = held
+	progress, held, began := w.a.Stderr, new(bytes.Buffer), time.Now()
+	if w.Pull.Quiet {
+		progress = held
 	}
-	began := time.Now()
-	fmt.Fprintf(i.progress, "Installing the packages of %s on top of %s. This happens once.\n", o.Packages.File, o.Image)
 
+	if earlier, changes := w.findEarlier(ctx); earlier.Exists {
+		fmt.Fprintf(progress, "Updating the environment of %s: %s.\n", w.Packages.File, describeChanges(changes))
+		made, err = (&installation{wanted: w, earlier: earlier, progress: progress}).run(ctx)
+		if err != nil && ctx.Err() == nil {
+			fmt.Fprintf(progress, "The update is given up: %s.\n", console.OneLine(command.Describe(err)))
+		}
+	}
+	if !made.Exists && ctx.Err() == nil {
+		fmt.Fprintf(progress, "Installing the packages of %s on top of %s. This happens once.\n", w.Packages.File, w.Image)
+		made, err = (&installation{wanted: w, earlier: missing, progress: progress}).run(ctx)
+	}
+
+	switch {
+	case ctx.Err() != nil:
+		return made, ctx.Err()
+	case err != nil:
+		_, _ = held.WriteTo(w.a.Stderr) // it goes to the terminal
+		return made, fmt.Errorf("--packages: %s\nNo job or container was created: repeat the command once that is solved", command.Describe(err))
+	}
+	fmt.Fprintf(progress, "Saved %s after %s. To remove unused environments: ddocker image prune -a --filter %q\n",
+		made.Name, time.Since(began).Round(time.Second), generatedImages)
+	return made, nil
+}
+
+func describeChanges(lines int) string {
+	switch lines {
+	case 0:
+		return "what the project installs has changed"
+	case 1:
+		return "1 line has changed"
+	}
+	return fmt.Sprint(lines, " lines have changed")
+}
+
+// run installs the packages, and saves the result.
+func (i *installation) run(ctx context.Context) (made keyedEnvironment, err error) {
 	end, err := i.start(ctx)
 	if err != nil {
 		return made, err
 	}
 	defer end()
 
-	versions, err := i.install(ctx)
+	output, err := i.install(ctx)
 	if err != nil {
-		_, _ = held.WriteTo(a.Stderr) // it goes to the terminal
 		return made, err
 	}
+	if !i.earlier.Exists {
+		fmt.Fprintln(i.progress, "Saving the environment. A large one takes minutes.")
+	}
+	return i.save(ctx, output)
+}
 
-	fmt.Fprintln(i.progress, "Saving the environment. A large one takes minutes.")
-	if made, err = i.save(ctx, versions); err != nil {
-		if ctx.Err() == nil {
-			err = fmt.Errorf("--packages: %s\nNo job or container was created: repeat the command once that is solved", command.Describe(err))
+// listChoices returns the sets of hosts on which the installer is tried, of which an empty one means any host. The job's hosts need
+// the image in any case, and one that has it starts at once.
+func (i *installation) listChoices(ctx context.Context) (choices [][]string) {
+	able := i.explain(ctx).hosts
+	ready := slices.DeleteFunc(slices.Clone(i.earlier.Hosts), func(host string) bool { return !slices.Contains(able, host) })
+	for _, hosts := range [][]string{ready, able} {
+		if len(hosts) > 0 {
+			choices = append(choices, hosts)
 		}
-		return made, err
 	}
-
-	fmt.Fprintf(i.progress, "Saved %s after %s. To remove unused environments: ddocker image prune -a --filter %q\n",
-		made.Name, time.Since(began).Round(time.Second), generatedImages)
-	return made, nil
+	return append(choices, i.Hosts)
 }
 
 // start makes the container. It only waits for the end of its input, so that it also ends and goes away if this process is killed.
 // It gets none of the lab's options: an environment must not depend on what is in a user's home.
 func (i *installation) start(ctx context.Context) (end func(), err error) {
-	config := &container.Config{
-		Image: i.Image, Entrypoint: []string{"/bin/sh", "-c", "read line"},
-		OpenStdin: true, StdinOnce: true, AttachStdin: true, Labels: map[string]string{},
-	}
-	if len(i.Hosts) > 0 {
-		config.Labels[protocol.LabelNode] = matchHosts(i.Hosts)
+	config := &container.Config{Image: i.Image, Entrypoint: []string{"/bin/sh", "-c", "read line"}, OpenStdin: true, StdinOnce: true, AttachStdin: true}
+	pull := i.Pull
+	if i.earlier.Exists {
+		config.Image, pull.Policy = i.earlier.Name, image.PullNever
 	}
 	name := "ddocker-packages-" + strings.ToLower(rand.Text()[:8])
 
@@ -102,15 +139,24 @@ func (i *installation) start(ctx context.Context) (end func(), err error) {
 		}
 	}
 
-	err = image.WithImage(ctx, i.a, i.cluster, i.Image, i.Pull, func() error {
-		whole, cancel := context.WithTimeout(context.WithoutCancel(ctx), apiclient.ChangeTimeout)
-		defer cancel()
-		created, err := i.cluster.Docker.ContainerCreate(whole, config, &container.HostConfig{AutoRemove: true}, nil, nil, name)
-		i.id = created.ID
-		return err
-	})
+	for _, hosts := range i.listChoices(ctx) {
+		config.Labels = map[string]string{}
+		if len(hosts) > 0 {
+			config.Labels[protocol.LabelNode] = matchHosts(hosts)
+		}
+		err = image.WithImage(ctx, i.a, i.cluster, config.Image, pull, func() error {
+			whole, cancel := context.WithTimeout(context.WithoutCancel(ctx), apiclient.ChangeTimeout)
+			defer cancel()
+			created, err := i.cluster.Docker.ContainerCreate(whole, config, &container.HostConfig{AutoRemove: true}, nil, nil, name)
+			i.id = created.ID
+			return err
+		})
+		if err == nil || ctx.Err() != nil {
+			break
+		}
+	}
 	if err != nil {
-		return nil, fmt.Errorf("--packages: create the installer's container: %w", err)
+		return nil, fmt.Errorf("create the installer's container: %w", err)
 	}
 
 	tie, _, err := attach(ctx, i.cluster, i.id, &startOptions{interactive: true})
@@ -121,7 +167,7 @@ func (i *installation) start(ctx context.Context) (end func(), err error) {
 	if err := startContainer(ctx, i.cluster, i.id, new(apiclient.AnswerHead)); err != nil {
 		tie.conn.Close()
 		remove()
-		return nil, fmt.Errorf("--packages: start /bin/sh in %s: %w", i.Image, err)
+		return nil, fmt.Errorf("start /bin/sh in %s: %w", i.Image, err)
 	}
 
 	return func() {
@@ -137,57 +183,35 @@ func (i *installation) start(ctx context.Context) (end func(), err error) {
 	}, nil
 }
 
-// install runs the installer, and returns the value of [protocol.VariablePackages].
-func (i *installation) install(ctx context.Context) (versions string, err error) {
-	spec := i.Packages.spec
-	if err := i.sendFiles(ctx, spec.Files); err != nil {
-		return "", fmt.Errorf("--packages: send %s: %w", i.Packages.File, err)
+// install runs the installer, and returns its report.
+func (i *installation) install(ctx context.Context) (output string, err error) {
+	if err := i.sendFiles(ctx); err != nil {
+		return "", fmt.Errorf("send %s: %w", i.Packages.File, err)
 	}
-
-	settings, access := i.listInstallerVariables()
-	if err := i.checkPlaceholders(ctx, slices.Concat(settings, access)); err != nil {
+	if err := i.checkPlaceholders(ctx); err != nil {
 		return "", err
 	}
-	if spec.Installer == packages.Conda {
-		if settings, err = i.addCUDA(ctx, settings); err != nil {
-			return "", err
-		}
+	if i.cuda != "" && !i.earlier.Exists {
+		fmt.Fprintf(i.progress, "Conda may choose builds for CUDA %s, which the hosts' drivers support.\n", i.cuda)
 	}
 
-	id, err := createExec(ctx, i.cluster, i.id, container.ExecOptions{
-		User: "0:0", Cmd: spec.Command(), Env: slices.Concat(settings, access), AttachStdout: true, AttachStderr: true,
-	})
-	if err != nil {
+	output, code, err := i.execute(ctx, i.spec.Command(i.Image, i.earlier.Exists))
+	switch difference := packages.FindDifference(output); {
+	case err != nil:
 		return "", err
+	case difference != "":
+		return "", errors.New(difference)
+	case code != 0:
+		return "", fmt.Errorf("the installation of %s has failed with exit code %d: the lines above say why", i.Packages.File, code)
 	}
-	output, err := i.follow(ctx, id)
-	if ctx.Err() != nil {
-		return "", ctx.Err()
-	}
-
-	// An exec whose stream was cut still runs, and has the exit code 0 until it ends.
-	brief, cancel := context.WithTimeout(ctx, apiclient.ReadTimeout)
-	defer cancel()
-	result, unknown := i.cluster.Docker.ContainerExecInspect(brief, id)
-	switch {
-	case err != nil, unknown != nil, result.Running:
-		return "", errors.New(`--packages: the connection to the installer has broken, so nothing was created: see "ddocker nodes", and repeat the command`)
-	case result.ExitCode != 0:
-		return "", fmt.Errorf("--packages: the installation of %s has failed with exit code %d, so nothing was created: the lines above say why", i.Packages.File, result.ExitCode)
-	}
-
-	versions, isComplete := packages.ListVersions(output)
-	if !isComplete {
-		i.a.Warn("the environment has too many packages for a job's record, which lists only the first of them")
-	}
-	return versions, nil
+	return output, nil
 }
 
 // checkPlaceholders refuses a variable that neither the installer nor its image has. Without the token of a private index, pip would
 // take a stranger's package of the same name from the public one.
-func (i *installation) checkPlaceholders(ctx context.Context, env []string) error {
-	for _, name := range i.Packages.spec.ListPlaceholders() {
-		if findVariable(env, name) != "" {
+func (i *installation) checkPlaceholders(ctx context.Context) error {
+	for _, name := range i.spec.ListPlaceholders() {
+		if findVariable(i.listVariables(), name) != "" {
 			continue
 		}
 		config, err := i.cluster.ContainerConfig(ctx, i.id)
@@ -195,79 +219,85 @@ func (i *installation) checkPlaceholders(ctx context.Context, env []string) erro
 			return err
 		}
 		if findVariable(config.Env, name) == "" {
-			return fmt.Errorf("--packages: %s has ${%s}, which the installer does not get: add --secret %[2]s", i.Packages.File, name)
+			return fmt.Errorf("%s has ${%s}, which the installer does not get: add --secret %[2]s", i.Packages.File, name)
 		}
 	}
 	return nil
 }
 
-// condaCUDA tells conda which CUDA the driver supports. The installer has no GPU, so conda would choose builds for the CPU.
-const condaCUDA = "CONDA_OVERRIDE_CUDA"
+func (i *installation) sendFiles(ctx context.Context) error {
+	archive, w := io.Pipe()
+	packed := make(chan error, 1)
+	go func() {
+		err := i.spec.Pack(w)
+		w.CloseWithError(err)
+		packed <- err
+	}()
 
-// addCUDA adds the newest CUDA that all hosts with a driver support, unless the user has set the variable.
-func (i *installation) addCUDA(ctx context.Context, settings []string) ([]string, error) {
-	nodes, err := i.cluster.Nodes(ctx)
-	oldest := ""
-	for _, n := range nodes {
-		if n.CUDA != "" && (oldest == "" || apiversions.LessThan(n.CUDA, oldest)) {
-			oldest = n.CUDA
-		}
+	err := i.cluster.Docker.CopyToContainer(ctx, i.id, "/", archive, container.CopyToContainerOptions{})
+	archive.Close()
+	if failed := <-packed; !errors.Is(failed, io.ErrClosedPipe) {
+		return cmp.Or(failed, err)
 	}
-
-	isSet := slices.ContainsFunc(settings, func(variable string) bool { return strings.HasPrefix(variable, condaCUDA+"=") })
-	if oldest == "" || isSet {
-		return settings, err
-	}
-	fmt.Fprintf(i.progress, "Conda may choose builds for CUDA %s, which the hosts' drivers support.\n", oldest)
-	return append(settings, condaCUDA+"="+oldest), nil
+	return err
 }
 
-func (i *installation) sendFiles(ctx context.Context, files map[string]string) error {
-	var archive bytes.Buffer
-	w := tar.NewWriter(&archive)
-	for name, text := range files {
-		if err := w.WriteHeader(&tar.Header{Name: path.Join(packages.WorkDir[1:], name), Mode: 0o644, Size: int64(len(text))}); err != nil {
-			return fmt.Errorf("pack %s: %w", name, err)
-		}
-		io.WriteString(w, text)
+// execute runs a command as root, shows its standard error as progress, and returns its standard output.
+func (i *installation) execute(ctx context.Context, command []string) (output string, exitCode int, err error) {
+	exec, err := createExec(ctx, i.cluster, i.id, container.ExecOptions{User: "0:0", Cmd: command, Env: i.listVariables(), AttachStdout: true, AttachStderr: true})
+	if err != nil {
+		return "", 0, err
 	}
-	if err := w.Close(); err != nil {
-		return err
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, apiclient.ChangeTimeout)
-	defer cancel()
-	return i.cluster.Docker.CopyToContainer(ctx, i.id, "/", &archive, container.CopyToContainerOptions{})
-}
-
-// follow starts an exec, shows its standard error as progress, and returns its standard output.
-func (i *installation) follow(ctx context.Context, exec string) (string, error) {
 	stream, err := i.cluster.Docker.ContainerExecAttach(ctx, exec, container.ExecAttachOptions{})
 	if err != nil {
-		return "", err
+		return "", 0, err
 	}
 	defer stream.Close()
 	defer context.AfterFunc(ctx, stream.Close)()
 
-	var output strings.Builder
-	_, err = stdcopy.StdCopy(&output, console.Raw(i.progress), stream.Reader)
-	return output.String(), err
+	var text strings.Builder
+	_, err = stdcopy.StdCopy(&text, console.Raw(i.progress), stream.Reader)
+
+	// An exec whose stream was cut still runs, and has the exit code 0 until it ends.
+	brief, cancel := context.WithTimeout(ctx, apiclient.ReadTimeout)
+	defer cancel()
+	result, unknown := i.cluster.Docker.ContainerExecInspect(brief, exec)
+	if err != nil || unknown != nil || result.Running {
+		return "", 0, errors.New(`the connection to the installer has broken: see "ddocker nodes"`)
+	}
+	return text.String(), result.ExitCode, nil
 }
 
 // save lets the container's host make the environment.
-func (i *installation) save(ctx context.Context, versions string) (made protocol.Environment, err error) {
-	config, err := i.cluster.ContainerConfig(ctx, i.id)
-	if err != nil {
+func (i *installation) save(ctx context.Context, output string) (made keyedEnvironment, err error) {
+	versions, isComplete := packages.ListVersions(output)
+	if !isComplete {
+		i.a.Warn("the environment has too many packages for a job's record, which lists only the first of them")
+	}
+	made.facts = i.earlier.facts.After(output)
+	made.key = i.spec.Key(i.listInputs(made.facts.Reads))
+	if err := i.checkSweep(made.facts.Reads); err != nil {
 		return made, err
 	}
 
-	spec := i.Packages.spec
-	body, _ := json.Marshal(protocol.NewEnvironment{ // cannot fail: it has only strings
-		Digest: i.digestPackages(), Dir: packages.LayerDir,
-		Env: append(spec.ListVariables(config.Env), protocol.VariablePackages+"="+versions),
-		Labels: map[string]string{protocol.LabelPackages: spec.Digest(), protocol.LabelPackagesFile: i.Packages.path, protocol.LabelPackagesBase: i.Image,
+	facts, _ := json.Marshal(made.facts) // cannot fail: it has only strings and numbers
+	asked := protocol.NewEnvironment{
+		Digest: made.key, Dir: packages.LayerDir,
+		Env: []string{protocol.VariablePackages + "=" + versions, protocol.VariablePackagesFacts + "=" + string(facts)},
+		Labels: map[string]string{protocol.LabelPackages: i.spec.Digest(), protocol.LabelPackagesFile: i.Packages.path, protocol.LabelPackagesBase: i.Image,
 			protocol.LabelPackagesProject: i.Packages.project},
-	})
-	err = i.cluster.AwaitAnswer(ctx, protocol.FillPath(protocol.PathNewEnvironment, i.id), nil, body, &made)
+	}
+	if i.earlier.Exists {
+		asked.Updates = &protocol.EarlierEnvironment{BaseID: i.earlier.BaseID, Digest: i.earlier.key}
+	} else {
+		config, err := i.cluster.ContainerConfig(ctx, i.id)
+		if err != nil {
+			return made, err
+		}
+		asked.Env = append(i.spec.ListVariables(config.Env), asked.Env...)
+	}
+
+	body, _ := json.Marshal(asked) // likewise
+	err = i.cluster.AwaitAnswer(ctx, protocol.FillPath(protocol.PathNewEnvironment, i.id), nil, body, &made.Environment)
 	return made, err
 }

@@ -38,8 +38,8 @@ type memberConfig struct {
 func (m *memberConfig) writesToMounts() bool { return container.WritesToMounts(&m.HostConfig) }
 
 // checkCode refuses a tree that does not go with the job's packages or its command.
-func (m *memberConfig) checkCode(a *command.App, job *protocol.Job, tree *code.Tree) error {
-	if err := container.RefuseChangedPackages(a, job.Name, job.Code, m.Config.Labels, tree); err != nil {
+func (m *memberConfig) checkCode(ctx context.Context, a *command.App, job *protocol.Job, tree *code.Tree) error {
+	if err := container.RefuseChangedPackages(ctx, a, job.Name, job.Code, m.Config.Labels, tree); err != nil {
 		return err
 	}
 	if err := container.CheckPathsAgain(a, tree, m.Config, &m.HostConfig); err != nil {
@@ -104,7 +104,7 @@ func resendCode(ctx context.Context, a *command.App, cluster *apiclient.Connecti
 		return sent, fmt.Errorf("job %s was submitted from a directory named %q, so nothing was sent: run this there, or write --code=%q to send the current one",
 			job.Name, was, sent.tree.Root)
 	}
-	if err := member.checkCode(a, job, sent.tree); err != nil {
+	if err := member.checkCode(ctx, a, job, sent.tree); err != nil {
 		return sent, err
 	}
 	if sent.later, err = findLaterJobs(ctx, a, cluster, job, member, sent.tree); err != nil {

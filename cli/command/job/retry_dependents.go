@@ -48,7 +48,7 @@ func findLaterJobs(ctx context.Context, a *command.App, cluster *apiclient.Conne
 			fmt.Fprintf(a.Stderr, "Job %s runs after %s, and keeps its code, which is from another directory. \"ddocker jobs retry --code %[1]s\" there replaces it.\n", next.Name, job.Name)
 			continue
 		}
-		if err := member.checkCode(a, &next, tree); err != nil {
+		if err := member.checkCode(ctx, a, &next, tree); err != nil {
 			return nil, err
 		}
 		later = append(later, laterJob{next, member})

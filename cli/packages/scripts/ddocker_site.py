@@ -1,0 +1,87 @@
+"""Gives the environment's Python and the image's one order of imports: the environment, the image, the user's directories.
+
+Each imports this module when it starts. The installer puts SETUP before this text.
+"""
+
+import os
+import site
+import sys
+from importlib.machinery import PathFinder
+
+NOT_INSTALLED = {"benchmarks", "docs", "examples", "scripts", "src", "test", "tests", "tools"}
+
+
+def list_own(project):
+    """Returns the top-level names that a project has now. The code changes from job to job, and the environment does not."""
+    own, beside = set(project["mapped"]), set()
+    for root in project["roots"]:
+        for entry in os.listdir(root) if os.path.isdir(root) else []:
+            name = entry[:-3] if entry.endswith(".py") else entry
+            is_package = os.path.isfile(os.path.join(root, entry, "__init__.py"))
+            if not name.isidentifier() or name.startswith("__"):
+                continue
+            if name in project["names"]:
+                own.add(name)
+            elif root != project["dir"] and (is_package or name != entry):
+                own.add(name)
+            elif is_package:
+                beside.add(name)
+
+    # A project's directory has more than its package, so the others there count only if none has its name.
+    return own or beside - NOT_INSTALLED
+
+
+def is_of_image(path):
+    def is_in(dirs):
+        return any((str(path) + "/").startswith(d + "/") for d in dirs)
+
+    return is_in(SETUP["foreign"]) and not is_in([SETUP["code"], SETUP["site"]])
+
+
+class Finder:
+    """Passes over the image's copies of the user's packages, which pip cannot uninstall, and finds what their builds have made."""
+
+    own = set()
+
+    @classmethod
+    def find_spec(cls, name, path=None, target=None):
+        if name.partition(".")[0] not in cls.own and name not in SETUP["modules"]:
+            return None
+        found = PathFinder.find_spec(name, [p for p in path or sys.path if not is_of_image(p)])
+
+        file = SETUP["modules"].get(name, "")
+        is_source_there = found and found.has_location
+        if os.path.isfile(file) and (file.endswith(".so") or not is_source_there):
+            from importlib.util import spec_from_file_location
+
+            return spec_from_file_location(name, file)
+
+        # A namespace keeps its other parts in the image.
+        usual = found and not found.has_location and PathFinder.find_spec(name, path)
+        return usual if usual and not usual.has_location else found
+
+
+def add_sites(dirs, at):
+    sys.path[at:at] = [d for d in dirs if d not in sys.path]
+    for d in dirs:
+        site.addsitedir(d)
+
+
+def start():
+    env, image = SETUP["site"], SETUP["image"]
+    if env in sys.path:
+        add_sites(image if SETUP["sees_image"] else [], sys.path.index(env) + 1)
+    elif SETUP["is_seen"]:
+        add_sites([env], min([sys.path.index(d) for d in image if d in sys.path] + [len(sys.path)]))
+
+    for project in SETUP["projects"]:
+        sys.path += [root for root in project["roots"] if root not in sys.path]
+        if project["names"]:
+            Finder.own |= list_own(project)
+    if Finder.own or SETUP["modules"]:
+        sys.meta_path.insert(sys.meta_path.index(PathFinder), Finder)
+
+
+# A package that pip builds in isolation gets only what it asks for.
+if "pip-build-env-" not in os.environ.get("PYTHONPATH", ""):
+    start()
