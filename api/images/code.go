@@ -131,7 +131,8 @@ func (a *Images) restoreCode(ctx context.Context, members []*ledger.Placement) e
 	return &ledger.Refusal{Code: ledger.Conflict, Message: fmt.Sprintf("the image with the code of the job is not available: %v", err)}
 }
 
-// chooseCodeHost returns the node that makes the image. It prefers open hosts, and of these a host with room.
+// chooseCodeHost returns the node that makes the image. It prefers open hosts, and of these a host with room. Those on which
+// the container is to run come first, which spares its start a second load.
 func (a *Images) chooseCodeHost(c *fleet.Call, code *codeImage) (string, error) {
 	able, err := a.Copies(c.Context(), code.base, c.URL.Query().Get("fromImage"))
 	if err == nil && code.extension.Whole != nil {
@@ -144,6 +145,9 @@ func (a *Images) chooseCodeHost(c *fleet.Call, code *codeImage) (string, error) 
 	if len(open) == 0 {
 		return able[0].ID, nil
 	}
+	isElsewhere := func(one imageCopy) bool { return !slices.Contains(c.URL.Query()["node"], one.Name) }
+	open = append(slices.DeleteFunc(slices.Clone(open), isElsewhere), slices.DeleteFunc(open, func(one imageCopy) bool { return !isElsewhere(one) })...)
+
 	for _, mayBeFull := range []bool{false, true} { // a job can be queued while all hosts are full
 		size := files.Size{Layer: image.SpaceFactor * code.extension.Size, IsLocal: mayBeFull}
 		for _, one := range open {
@@ -182,9 +186,7 @@ func (a *Images) addCode(w http.ResponseWriter, c *fleet.Call) error {
 // makeCode loads the image into this node's engine, and only then gives it its name.
 func (a *Images) makeCode(c *fleet.Call, code *codeImage) error {
 	// A base that was committed from a job names that job's image. A script that uses this route does not overwrite the labels.
-	if a.ImageConfig(c.Context(), code.base.ID).Labels[protocol.LabelCodeBase] != "" {
-		code.extension.Labels[protocol.LabelCodeBase], code.extension.Labels[protocol.LabelCodeBaseID] = "", ""
-	}
+	code.extension.Blanks = []string{protocol.LabelCodeBase, protocol.LabelCodeBaseID}
 
 	if whole := code.extension.Whole; whole != nil {
 		whole.Image = a.findWhole(c, whole.DiffID, a.Cfg.Self)

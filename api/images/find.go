@@ -241,14 +241,10 @@ func copyRank(found ledger.FoundImage, c imageCopy, preferred string) (rank int)
 	return rank
 }
 
-// copyOf returns a copy that its host has just confirmed, because the ledger's knowledge of a host is
-// some seconds old. All nodes choose the same copy, since engines differ in sizes and digests. They prefer
+// rankCopies returns the [Images.Copies] in the same order on all nodes, since engines differ in sizes and digests. They prefer
 // the host that made or pulled the image, which knows the registry's digest.
-func (a *Images) copyOf(ctx context.Context, found ledger.FoundImage, ref string) (imageCopy, error) {
+func (a *Images) rankCopies(ctx context.Context, found ledger.FoundImage, ref string) ([]imageCopy, error) {
 	list, err := a.Copies(ctx, found, ref)
-	if err != nil {
-		return imageCopy{}, err
-	}
 	maker := ""
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		if names := l.ImageNames(found.ID); len(names) > 0 {
@@ -258,6 +254,15 @@ func (a *Images) copyOf(ctx context.Context, found ledger.FoundImage, ref string
 	slices.SortFunc(list, func(x, y imageCopy) int {
 		return cmp.Or(copyRank(found, x, maker)-copyRank(found, y, maker), strings.Compare(x.Name, y.Name))
 	})
+	return list, err
+}
+
+// copyOf returns the first copy that its host has just confirmed, because the ledger's knowledge of a host is some seconds old.
+func (a *Images) copyOf(ctx context.Context, found ledger.FoundImage, ref string) (imageCopy, error) {
+	list, err := a.rankCopies(ctx, found, ref)
+	if err != nil {
+		return imageCopy{}, err
+	}
 	for i, c := range list {
 		_, err := a.Hosts.GetOf(ctx, c.ID, "/images/"+c.Ref+"/json", len(list)-i-1)
 		var refused *wire.StatusError

@@ -20,16 +20,11 @@ import (
 // describeImage passes the request to an engine that has the image. It removes from the answer what depends on
 // that engine's store, and the names that the caller may not see.
 func (a *Images) describeImage(w http.ResponseWriter, c *fleet.Call) error {
-	var at imageCopy
-	found, err := a.FindImage(c.Context(), c.Ref)
-	if err == nil {
-		at, err = a.copyOf(c.Context(), found, c.Ref)
-	}
+	answer, err := a.askCopy(c)
 	if err != nil {
 		return err
 	}
-	answer := &wire.Recorder{Headers: http.Header{}, Status: http.StatusOK}
-	if a.Send(answer, c, at.ID, at.Ref); answer.Status == http.StatusOK {
+	if answer.Status == http.StatusOK {
 		told := withoutManifests(answer.Body.Bytes())
 		if a.OnlyOwn(c) {
 			told = a.ownImage(c, told)
@@ -38,6 +33,41 @@ func (a *Images) describeImage(w http.ResponseWriter, c *fleet.Call) error {
 	}
 	answer.CopyTo(w)
 	return nil
+}
+
+// askCopy returns an engine's answer to a request about an image. A confirmation takes an engine with containerd's store as long
+// as the answer, so the first copy is asked without one.
+func (a *Images) askCopy(c *fleet.Call) (*wire.Recorder, error) {
+	found, err := a.FindImage(c.Context(), c.Ref)
+	if err != nil {
+		return nil, err
+	}
+	list, err := a.rankCopies(c.Context(), found, c.Ref)
+	if err != nil {
+		return nil, err
+	}
+	ask := func(c *fleet.Call, at imageCopy) *wire.Recorder {
+		answer := &wire.Recorder{Headers: http.Header{}, Status: http.StatusOK}
+		a.Send(answer, c, at.ID, at.Ref)
+		return answer
+	}
+
+	brief, cancel := context.WithTimeout(c.Context(), fleet.Patience)
+	defer cancel()
+	first := *c
+	first.Request = c.WithContext(brief)
+	if answer := ask(&first, list[0]); answer.Status == http.StatusOK && brief.Err() == nil {
+		return answer, nil
+	}
+	if brief.Err() != nil && c.Context().Err() == nil && len(list) > 1 {
+		a.Hosts.NoteSilent(list[0].ID)
+	}
+
+	at, err := a.copyOf(c.Context(), found, c.Ref)
+	if err != nil {
+		return nil, err
+	}
+	return ask(c, at), nil
 }
 
 // isManifestField reports whether a field of an image's description is about its manifests. Each copy of an image has

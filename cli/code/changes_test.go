@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -119,9 +120,17 @@ func (p project) pack(memory Memory, meetsMounts bool) (tree *Tree, changes, who
 }
 
 // trustAll gives the entries of a layer the stamps that they would have got a minute later.
-func trustAll(t *testing.T, tree *Tree, l *Layer) {
-	time.Sleep(clockTick / 2) // the next write gets another time
-	files := tree.survey(t.Context(), nil)
+func (p project) trustAll(tree *Tree, l *Layer) {
+	// The next write must get another time than the last one.
+	probe := filepath.Join(p.TempDir(), "probe")
+	for last := time.Now(); ; {
+		p.must(os.WriteFile(probe, []byte("x"), 0o600))
+		if info, err := os.Stat(probe); err == nil && info.ModTime().After(last) {
+			break
+		}
+	}
+
+	files := tree.survey(p.Context(), nil)
 	for i, e := range l.entries {
 		name := strings.TrimPrefix(e.Name, "workspace/")
 		l.entries[i].Stamp, l.entries[i].Source = files.stamps[name], files.sources[name]
@@ -140,7 +149,7 @@ func TestChangesGiveWhatAWholeLayerGives(t *testing.T) {
 			want := p.apply(nil, whole)
 			if changes == nil {
 				if seed%4 < 2 {
-					trustAll(t, tree, whole)
+					p.trustAll(tree, whole)
 				}
 				p.must(memory.Remember(tree, whole))
 				below = want

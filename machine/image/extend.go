@@ -29,8 +29,11 @@ type Extension struct {
 	Step    string            // what the image's history says of the layer
 	Labels  map[string]string // are added to those of the base
 	Env     []string          // likewise, as NAME=VALUE
+	Blanks  []string          // labels that become empty if the base has them
 	Created time.Time         // zero keeps the time of the base
 	Whole   *Whole            // unless it is nil, the layer has only the changes to this one
+	// Prepare, unless it is nil, is called with the new image's ID before the load.
+	Prepare func(ctx context.Context, id string) error
 }
 
 // Extend makes an image without a name of a base that this engine has and a layer, and returns its ID. The
@@ -53,6 +56,11 @@ func (m *Mover) Extend(ctx context.Context, e Extension) (id string, err error) 
 	im, err := extendImage(base, e, whole...)
 	if err != nil {
 		return "", fmt.Errorf("extend image %s: %w", short(base.ID), err)
+	}
+	if e.Prepare != nil {
+		if err := e.Prepare(ctx, im.ID); err != nil {
+			return "", err
+		}
 	}
 
 	missing, err := m.cfg.Backend.Missing(ctx, im)
@@ -151,6 +159,11 @@ func extendImage(base *Image, e Extension, whole ...Layer) (*Image, error) {
 	}
 	labels := ensureObject(ensureObject(top, "config"), "Labels")
 	delete(labels, LabelChanges)
+	for _, key := range e.Blanks {
+		if labels[key] != nil {
+			labels[key] = ""
+		}
+	}
 	for key, value := range e.Labels {
 		labels[key] = value
 	}

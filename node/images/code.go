@@ -3,6 +3,7 @@ package images
 import (
 	"context"
 	"io"
+	"slices"
 
 	"ddocker/consensus/ledger"
 	"ddocker/machine/files"
@@ -16,9 +17,7 @@ func (n *Images) Extend(ctx context.Context, e image.Extension) (id string, err 
 	if e.Whole != nil {
 		n.Cfg.Images.Used(e.Whole.Image)
 	}
-	if err := n.settleCodeRemovals(ctx); err != nil {
-		return "", err
-	}
+	e.Prepare = n.settleRemoval
 	return n.Cfg.Images.Extend(ctx, e)
 }
 
@@ -33,9 +32,10 @@ func (n *Images) SaveFlat(ctx context.Context, w io.Writer, images []image.Flat)
 	return n.Cfg.Images.SaveFlat(ctx, w, images)
 }
 
-// settleCodeRemovals is called before code is loaded. If these are the same files, a pending removal would take the new image.
-func (n *Images) settleCodeRemovals(ctx context.Context) (err error) {
-	if ledger.See(n.Cfg.Log, n.lastCodeRemoval) != 0 {
+// settleRemoval is called before an image is loaded, which a pending removal of the same image would take.
+func (n *Images) settleRemoval(ctx context.Context, id string) (err error) {
+	isOfIt := func(r ledger.Removal) bool { return r.ID == id }
+	if ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool { return slices.ContainsFunc(l.Removals(n.Cfg.ID), isOfIt) }) {
 		_, err = n.SettleImages(ctx, 0)
 	}
 	return err

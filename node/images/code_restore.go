@@ -51,7 +51,11 @@ func (n *Images) RestoreCode(ctx context.Context, id string) error {
 		return nil
 	}
 
-	err := n.settleCodeRemovals(ctx)
+	// The base may be about to go, too.
+	var err error
+	if ledger.See(n.Cfg.Log, n.lastCodeRemoval) != 0 {
+		_, err = n.SettleImages(ctx, 0)
+	}
 	if err == nil {
 		err = n.loadCode(ctx, dir, lacking)
 	}

@@ -36,3 +36,22 @@ func TestCodeDoesNotInheritTheImageOfAnEarlierJob(t *testing.T) {
 		}
 	})
 }
+
+func TestCodeIsMadeWhereItIsToRunIfThatHostHasTheBase(t *testing.T) {
+	withBase(t, func(w *apitest.World) {
+		makeFor := func(layer, host string) string {
+			made := w.Hosts[0].Want(http.StatusCreated, "", wire.Post, codePath("base:1", layer)+"&node="+host, layer)
+			w.Settle()
+			return w.LedgerImage(apitest.Read[protocol.CodeImage](w, made).Name).Node
+		}
+		if makeFor("x", "n3") != w.Hosts[1].ID {
+			t.Error("a host without the base has made the image")
+		}
+
+		w.Hosts[0].Create("first", fmt.Sprintf(`{"Image":"base:1","Labels":{%q:"n3"}}`, protocol.LabelNode))
+		w.Settle()
+		if makeFor("y", "n3") != w.Hosts[2].ID || makeFor("z", "n2") != w.Hosts[1].ID {
+			t.Error("another host than the container's has made the image")
+		}
+	})
+}

@@ -101,7 +101,7 @@ func (o *CreateOptions) useNewestCommit(ctx context.Context, a *command.App, clu
 	if o.Image == "" || strings.ContainsAny(path.Base(o.Image), ":@") {
 		return
 	}
-	if _, err := inspectImage(ctx, cluster, o.Image); !errdefs.IsNotFound(err) {
+	if err := o.inspected.inspect(ctx, cluster, o.Image); !errdefs.IsNotFound(err) {
 		return
 	}
 

@@ -88,7 +88,7 @@ func PrepareImage(ctx context.Context, a *command.App, cluster *apiclient.Connec
 	}
 
 	awaitVariables := o.askImageVariables(ctx, cluster)
-	made, err := image.SendCode(ctx, a, cluster, tree, o.Image, o.Pull)
+	made, err := image.SendCode(ctx, a, cluster, tree, o.Image, o.Pull, o.Hosts...)
 	if err != nil {
 		return err
 	}

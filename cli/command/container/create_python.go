@@ -24,8 +24,8 @@ var linkedPath = regexp.MustCompile(`(?m)^(/.*)$|'(/[^']*)/[^'/]+'`)
 // askImageVariables begins to read the variables of o's image. That happens beside the upload, so that no submit waits for it.
 func (o *CreateOptions) askImageVariables(ctx context.Context, cluster *apiclient.Connection) (await func() ([]string, error)) {
 	base := o.Image
-	var image struct{ Config struct{ Env []string } }
-	inspect := func() error { return cluster.Get(ctx, "/images/"+base+"/json", nil, &image) }
+	image := o.inspected
+	inspect := func() error { return image.inspect(ctx, cluster, base) }
 	first := make(chan error, 1)
 	go func() { first <- inspect() }()
 
@@ -39,6 +39,25 @@ func (o *CreateOptions) askImageVariables(ctx context.Context, cluster *apiclien
 		}
 		return image.Config.Env, nil
 	}
+}
+
+// inspectedImage is the last image that was inspected. An engine with containerd's store takes long for that.
+type inspectedImage struct {
+	name   string
+	Config struct{ Env []string }
+}
+
+// inspect makes i the image with a name, unless it is that already.
+func (i *inspectedImage) inspect(ctx context.Context, cluster *apiclient.Connection, name string) error {
+	if i.name == name {
+		return nil
+	}
+	*i = inspectedImage{}
+	if err := cluster.Get(ctx, "/images/"+name+"/json", nil, i); err != nil {
+		return err
+	}
+	i.name = name
+	return nil
 }
 
 // fitVariables makes the container's programs go with the copy of the code, given the variables of its image.

@@ -26,6 +26,7 @@ type CreateOptions struct {
 	Code                CodeFlags
 	Packages            PackagesFlag
 	Command             []string
+	inspected           inspectedImage
 	defaultName         bool         // nobody has chosen the name
 	Docker              *dockerFlags // nil for run, and for a form of the page
 

@@ -31,8 +31,8 @@ const (
 func IsCodeImage(name string) bool { return strings.HasPrefix(name, protocol.CodePrefix) }
 
 // SendCode returns an image that has the tree at [code.Dir] on top of the base image. It prints the
-// tree's warnings, and pulls the base if the cluster lacks it.
-func SendCode(ctx context.Context, a *command.App, cluster *apiclient.Connection, tree *code.Tree, baseImage string, terms PullTerms) (image protocol.CodeImage, err error) {
+// tree's warnings, and pulls the base if the cluster lacks it. Hosts are those of --node.
+func SendCode(ctx context.Context, a *command.App, cluster *apiclient.Connection, tree *code.Tree, baseImage string, terms PullTerms, hosts ...string) (image protocol.CodeImage, err error) {
 	for _, warning := range tree.Warnings {
 		a.Warn(warning)
 	}
@@ -58,7 +58,7 @@ func SendCode(ctx context.Context, a *command.App, cluster *apiclient.Connection
 		return image, err
 	}
 	if image.Name == "" {
-		image, err = uploadCode(ctx, a, cluster, query, layer)
+		image, err = uploadCode(ctx, a, cluster, query, hosts, layer)
 	}
 
 	// The layer below the changes may be gone, damaged or out of reach. An error that has nothing to do with it comes again.
@@ -68,7 +68,7 @@ func SendCode(ctx context.Context, a *command.App, cluster *apiclient.Connection
 		}
 		defer layer.Close()
 		query, _ = DescribeCode(tree, layer, baseImage)
-		image, err = uploadCode(ctx, a, cluster, query, layer)
+		image, err = uploadCode(ctx, a, cluster, query, hosts, layer)
 	}
 	if err != nil {
 		return image, err
@@ -123,7 +123,8 @@ func FormatCodeSize(bytes int64) string {
 }
 
 // uploadCode sends the layer, and returns the image that the cluster has made of it.
-func uploadCode(ctx context.Context, a *command.App, cluster *apiclient.Connection, query url.Values, layer *code.Layer) (protocol.CodeImage, error) {
+func uploadCode(ctx context.Context, a *command.App, cluster *apiclient.Connection, query url.Values, hosts []string, layer *code.Layer) (protocol.CodeImage, error) {
+	query["node"] = hosts
 	var made protocol.CodeImage
 	err := apiclient.Transfer(ctx, func(ctx context.Context, watch func(io.Reader) io.Reader) error {
 		body := watch(layer)
