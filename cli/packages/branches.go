@@ -21,6 +21,7 @@ var (
 	// gitLink matches a repository that is not in the image, and the name that follows it.
 	gitLink  = regexp.MustCompile(`^(?:git\+)?((?:https?|git)://[^/]+/[^@#]*)(?:@([^#]+))?`)
 	commitID = regexp.MustCompile(`^[\da-f]{7,64}$`)
+	namesGit = regexp.MustCompile(`(?m)- (.*::)?git($|[ =<>])`)
 	// listedCommit matches the start of a line of "git ls-remote".
 	listedCommit = regexp.MustCompile(`(?m)^[\da-f]{40,64}\b`)
 )
@@ -48,6 +49,9 @@ func (s *Spec) ListBranches() (branches []Branch) {
 	}
 	return branches
 }
+
+// InstallsGit reports whether the file brings git itself, so that the image needs none.
+func (s *Spec) InstallsGit() bool { return namesGit.MatchString(s.Files["environment.yml"]) }
 
 // Fill returns the branch with the values of its placeholders.
 func (b Branch) Fill(lookUp func(name string) string) Branch {

@@ -349,7 +349,7 @@ func checkRefusals(p project) {
 	p.write("requirements.txt", "-e .\naddon", "pyproject.toml", "[project]\nname = 'renamed'\nversion = '1.5'")
 	p.want(run, "would import lib from /opt/env/")
 
-	p.write("requirements.txt", "git+https://example.invalid/a@0123456789")
+	p.write("requirements.txt", "git+"+p.url+"/none@main")
 	p.want(run, "no git(?s:.*)FROM python:3\n +RUN apt-get")
 }
 
@@ -370,8 +370,9 @@ func checkBranches(p project) {
 
 	push := func(word string) (commit string) {
 		shell := exec.Command("sh", "-ec", `git init -q -b main lib; cd lib; printf %s "$0" >pyproject.toml; printf %s "$1" >backend.py
+			mkdir -p plain/lib; echo "value = '$2'" >plain/lib/__init__.py; echo "import setuptools; setuptools.setup(name='lib', version='1.0', packages=['lib'])" >plain/setup.py
 			git add .; git -c user.name=a -c user.email=a@example.com commit -qm edit; git rev-parse HEAD`,
-			fmt.Sprintf(ownBackend, ""), fmt.Sprintf(makeWheel, "lib", "py3-none-any", strconv.Quote(word)))
+			fmt.Sprintf(ownBackend, ""), fmt.Sprintf(makeWheel, "lib", "py3-none-any", strconv.Quote(word)), word)
 		shell.Dir = repository
 		said, err := shell.Output()
 		require.NoError(p.t, err)
@@ -382,8 +383,9 @@ func checkBranches(p project) {
 	run := func(name string) string {
 		return p.submit("requirements.txt") + "--name " + name + " full:1 python -c 'import lib; print(lib.value)'; ddocker jobs inspect -f '{{.Packages.lib}}' " + name
 	}
+	var commit string
 	for _, word := range []string{"first", "second"} {
-		commit := push(word)
+		commit = push(word)
 		p.want(run(word), word+"\n1.0@"+commit)
 	}
 
@@ -391,6 +393,15 @@ func checkBranches(p project) {
 	if said := p.want("mkdir ../broken; ln -s /bin/false ../broken/git; PATH=$PWD/../broken:$PATH; "+run("third"), "second\n1.0@"); strings.Contains(said, "Saved") {
 		p.t.Error(said)
 	}
+
+	// The same holds for what a project needs, and for a clone, also after an update.
+	address := "git+git://" + listener.Addr().String() + "/lib@main"
+	p.write("requirements.txt", "-e .", "pyproject.toml", "[project]\nname = 'study'\nversion = '1'\ndependencies = ['lib @ "+address+"']")
+	p.want(run("needed"), "second\n1.0@"+commit)
+	p.write("requirements.txt", "-e "+address+"#egg=lib&subdirectory=plain")
+	p.want(run("cloned"), "second\n1.0@"+commit)
+	p.write("requirements.txt", "-e "+address+"#egg=lib&subdirectory=plain\ngamma")
+	p.want(run("updated"), "installed.* gamma-1.0.*\nSaved(?s:.*)second\n1.0@"+commit)
 }
 
 // checkDrivers has h1 with CUDA 12, and h2 with a driver that is too old for the GPU's build.

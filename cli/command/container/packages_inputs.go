@@ -168,7 +168,11 @@ func (w *wanted) findCommits(ctx context.Context, mayCreate bool) error {
 		}
 		if err != nil {
 			var code int
-			if output, code, err = asker.execute(ctx, branch.Fill(lookUp).Command()); err != nil || code != 0 {
+			output, code, err = asker.execute(ctx, branch.Fill(lookUp).Command())
+
+			// Such an image has no environment, and its installer says how to add git. Only conda can install its own.
+			lacksGit := (code == 126 || code == 127) && !w.spec.InstallsGit()
+			if err != nil || code != 0 && !lacksGit {
 				return fmt.Errorf("--packages: neither this machine nor a container of %s can ask git for the commit of %s: "+
 					"check the address and its token, and that the image has git. A commit after the @ needs no question", w.Image, branch)
 			}

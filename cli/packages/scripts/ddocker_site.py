@@ -35,7 +35,7 @@ def is_of_image(path):
     def is_in(dirs):
         return any((str(path) + "/").startswith(d + "/") for d in dirs)
 
-    return is_in(SETUP["foreign"]) and not is_in([SETUP["code"], SETUP["site"]])
+    return is_in(SETUP["foreign"]) and not is_in([SETUP["code"], SETUP["prefix"]])
 
 
 class Finder:
@@ -75,9 +75,10 @@ def start():
         add_sites([env], min([sys.path.index(d) for d in image if d in sys.path] + [len(sys.path)]))
 
     for project in SETUP["projects"]:
-        sys.path += [root for root in project["roots"] if root not in sys.path]
-        if project["names"]:
-            Finder.own |= list_own(project)
+        for root in project["roots"] + project["searched"]:
+            if root not in sys.path:
+                sys.path.append(root)
+        Finder.own |= list_own(project)
     if Finder.own or SETUP["modules"]:
         sys.meta_path.insert(sys.meta_path.index(PathFinder), Finder)
 

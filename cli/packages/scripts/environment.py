@@ -12,6 +12,8 @@ PREFIX, LAYER, INSTALLER = sys.argv[1:4]
 CODE = "/workspace"
 SITE = sysconfig.get_path("purelib")
 OWN_DIR = PREFIX + "/.ddocker"
+BEFORE = "before.marshal"  # exists during an update
+OPTIONS = re.compile(r"\s--?[a-z].*")  # after a requirement
 
 
 def read(file):
@@ -38,6 +40,11 @@ def load_state():
 
 def save_state(state):
     write(OWN_DIR + "/state.json", json.dumps(state, sort_keys=True))
+
+
+def list_projects():
+    """Returns the projects of project.go, by their directories in a job."""
+    return {os.path.normpath(CODE + "/" + project["Dir"]): project for project in json.loads(read("projects.json")) or []}
 
 
 def normalize(name):
@@ -71,6 +78,16 @@ class Package:
         rows = read(self.info + "/RECORD").splitlines()
         return [row.rsplit(",", 2)[0].strip('"') for row in rows]
 
+    def list_needs(self):
+        needs, condition = self.metadata.get_all("Requires-Dist") or [], ""
+        for line in [] if needs else read(self.info + "/requires.txt").splitlines():
+            if line.startswith("["):
+                extra, _, marker = line.strip("[]").partition(":")
+                condition = " ; " + " and ".join(filter(None, [marker and f"({marker})", extra and f'extra == "{extra}"']))
+            elif line:
+                needs.append(line + condition)
+        return needs
+
     def list_tops(self):
         """Returns the names by which it is imported."""
         names = read(self.info + "/top_level.txt").split() or [re.sub(r"(\.py|/.*)$", "", path) for path in self.list_paths()]
@@ -91,3 +108,27 @@ def find_packages(dirs):
 def find_visible():
     """Returns the packages that the environment's Python sees."""
     return find_packages([p for p in sys.path if not (p + "/").startswith(CODE + "/")])
+
+
+def list_needed():
+    """Returns the requirements that apply, from the lines for pip and from the packages to which those lead."""
+    from pip._vendor.packaging.requirements import InvalidRequirement, Requirement
+
+    visible, reached, needed = find_visible(), set(), []
+    pending = [(OPTIONS.sub("", line), "") for line in read("requirements.txt").splitlines()]
+    pending += [(name, "") for name, package in visible.items() if package.origin and package.info.startswith(SITE)]
+    while pending:
+        line, asker = pending.pop()
+        try:
+            need = Requirement(line)
+        except InvalidRequirement:  # an option or a URL
+            continue
+
+        name = normalize(need.name)
+        if name in visible and (not need.marker or need.marker.evaluate({"extra": asker})):
+            needed.append(need)
+            for extra in {"", *need.extras, *map(normalize, need.extras)}:
+                if (name, extra) not in reached:
+                    reached.add((name, extra))
+                    pending += [(line, extra) for line in visible[name].list_needs()]
+    return needed

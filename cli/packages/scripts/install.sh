@@ -30,8 +30,9 @@ refuse() { echo "The image has $1"; exit 1; }
 python=$(command -v python3 || command -v python || true)
 has_pip() { [ -n "$python" ] && "$python" -m pip --version >/dev/null 2>&1; }
 
-# step NAME: runs a function of steps.py in the environment's Python.
+# step NAME: runs a function of steps.py in the environment's Python. Conda may install none, or one that is too old.
 step() { "$prefix/bin/python3" -B "$dir/scripts/steps.py" "$prefix" "$layer" "$installer" "$1"; }
+takes_steps() { "$prefix/bin/python3" -ISc 'import sys; sys.exit(sys.version_info < (3, 6))' 2>/dev/null; }
 
 # need_git FILE...: refuses lines for git, unless that is there.
 need_git() {
@@ -48,6 +49,7 @@ install_pip() {
 		"$python" -m venv --without-pip "$prefix"
 		printf '#!/bin/sh\nexec %s/bin/python -m pip "$@"\n' "$prefix" | tee "$prefix/bin/pip" >"$prefix/bin/pip3"
 		chmod +x "$prefix/bin/pip" "$prefix/bin/pip3"
+		takes_steps || refuse "a Python before 3.6: choose a newer image."
 		step link_pythons
 	fi
 	step install_requirements
@@ -95,7 +97,15 @@ install_conda() {
 	# Like conda, this runs pip with the variables of the environment's compilers. Only conda itself asks pip for upgrades.
 	set -- run --prefix "$prefix"
 	[ "${conda##*/}" != conda ] || set -- "$@" --no-capture-output env PIP_UPGRADE=1
-	"$conda" "$@" "$prefix/bin/python3" -B "$dir/scripts/steps.py" "$prefix" "$layer" conda install_requirements
+	if takes_steps; then
+		"$conda" "$@" "$prefix/bin/python3" -B "$dir/scripts/steps.py" "$prefix" "$layer" conda install_requirements
+	elif grep -q Dir projects.json; then
+		echo "A directory of your code needs Python 3.6 or later: remove its line, and add -e PYTHONPATH=/workspace."
+		exit 1
+	else
+		"$conda" "$@" "$prefix/bin/python" -m pip install -r requirements.txt
+		"$prefix/bin/python" -m pip freeze >&3
+	fi
 }
 
 # list_conda prints NAME VERSION BUILD for each of conda's packages.
@@ -150,7 +160,7 @@ grep -lsE '://[^/@" ]+@|://[^/" ]+/t/' "$prefix"/conda-meta/*.json "$prefix/cond
 done
 
 # Of two versions the first counts, and pip may have replaced a package of conda's.
-[ ! -x "$prefix/bin/python3" ] || step finish >&3
+! takes_steps || step finish >&3
 list_conda | sed 's/ /==/; s/ .*//' >&3
 
 if is_update; then

@@ -11,8 +11,8 @@ import sys
 import zipfile
 from urllib.parse import quote, unquote
 
-from environment import CODE, INSTALLER, OWN_DIR, PREFIX, SITE
-from environment import find_packages, list_files, load_state, normalize, read, save_state, write
+from environment import BEFORE, CODE, INSTALLER, OWN_DIR, PREFIX, SITE
+from environment import find_packages, list_files, list_projects, load_state, normalize, read, save_state, write
 
 # These tell the backends that would ask git for the version.
 VERSION_VARIABLES = ["SETUPTOOLS_SCM_PRETEND_VERSION", "PDM_BUILD_SCM_VERSION", "POETRY_DYNAMIC_VERSIONING_BYPASS", "UV_DYNAMIC_VERSIONING_BYPASS"]
@@ -59,47 +59,69 @@ def find_installed(top):
     return next((p for p in find_packages([SITE]).values() if unquote(p.origin.get("url", "")).rstrip("/") == "file://" + top), None)
 
 
-def build(project, top, noted):
-    """Lets the project's backend install it, and notes where that has put what."""
-    earlier = find_installed(top)
-    if earlier and earlier.info.endswith(".egg-info"):
-        shutil.rmtree(earlier.info)
+def new_note(top, searched):
+    """Returns what ddocker_site gets of a project. Its packages are in "roots" or "modules". Python also looks in "searched"."""
+    return {"dir": top, "searched": searched, "roots": [], "modules": {}, "mapped": [], "names": []}
 
-    variables = dict.fromkeys(VERSION_VARIABLES, project["TaggedVersion"]) if "TaggedVersion" in project else {}
-    variables.update(os.environ)
-    arguments = ["-e", top] + ["--config-settings=" + setting for setting in project.get("Settings", [])]
-    before = list_files(top)
-    if not install_alone(*arguments, env=variables):
-        print(f"Building {top} again, with the packages that are installed.", flush=True)
-        if not install_alone("--no-build-isolation", *arguments, env=variables):
-            sys.exit(f"The project in {top} cannot be installed. The installer has only the files that are sent.")
 
-    # An older pip leaves the project's record beside its code, which each job replaces.
+def note_installed(noted):
+    """Notes where an editable installation leads, and returns its package."""
+    top = noted["dir"]
+
+    # An older pip leaves the package's record beside its code, which each job replaces.
     for link in glob.glob(SITE + "/*.egg-link"):
         root = read(link).partition("\n")[0]
         if (root + "/").startswith(top + "/"):
             info = max(glob.glob(glob.escape(root) + "/*.egg-info"), key=os.path.getmtime)
             mark_editable(shutil.move(info, SITE), top)
             os.remove(link)
-            noted["roots"].insert(0, root)
+            noted["roots"].append(root)
 
     package = find_installed(top)
-    if not package or package.name != normalize(project.get("Table", {}).get("Name", package.name)):
-        sys.exit(f"The project in {top} has not been installed under its name: choose an image with a newer pip and setuptools.")
+    if not package:
+        sys.exit(f"The project in {top} has not been installed: choose an image with a newer pip and setuptools.")
     for path in package.list_paths():
         text = read(SITE + "/" + path) if path.endswith((".pth", "_finder.py")) else ""
-        noted["roots"][:0] = [line.rstrip("/") for line in text.splitlines() if line.startswith(CODE)]
-        for name, place in re.findall(rf"'([\w.]+)': '({CODE}[^']*)'", text):
+        noted["roots"] += [line.rstrip("/") for line in text.splitlines() if line.startswith("/")]
+        for name, place in re.findall(r"'([\w.]+)': '(/[^']*)'", text):
             noted["modules"][name] = place + ("/__init__.py" if os.path.isdir(place) else ".py")
             noted["mapped"].append(name.partition(".")[0])
-    keep_products(top, sorted(path for path, now in list_files(top).items() if before.get(path) != now), before, noted)
+
+    if not noted["roots"] and not noted["mapped"]:
+        noted["roots"] = list(noted["searched"])
+    noted["names"] = sorted({package.name.replace("-", "_")} | package.list_tops() - {"src", "tests"})
+    noted["package"] = package.name
+    return package
 
 
-def keep_products(top, changed, before, noted):
+def note_clones():
+    """Treats what pip has cloned for "-e git+URL" as the user's projects, so that the image's releases do not come first."""
+    places = [read(link).partition("\n")[0] for link in glob.glob(SITE + "/*.egg-link")]
+    places += [unquote(p.origin.get("url", ""))[len("file://") :] for p in find_packages([SITE]).values()]
+    state = load_state()
+    for top in places:
+        if top.startswith(PREFIX + "/src/"):
+            state["projects"][top] = new_note(top, [])
+            note_installed(state["projects"][top])
+    save_state(state)
+
+
+def build(project, top):
+    """Lets the project's backend install it."""
+    variables = dict.fromkeys(VERSION_VARIABLES, project["TaggedVersion"]) if "TaggedVersion" in project else {}
+    variables.update(os.environ)
+    arguments = ["-e", top] + ["--config-settings=" + setting for setting in project.get("Settings", [])]
+    if not install_alone(*arguments, env=variables):
+        print(f"Building {top} again, with the packages that are installed.", flush=True)
+        if not install_alone("--no-build-isolation", *arguments, env=variables):
+            sys.exit(f"The project in {top} cannot be installed. The installer has only the files that are sent.")
+
+
+def keep_products(top, before, noted):
     """Moves the modules that a build has written among the code, such as compiled extensions, into the environment."""
     places = [(os.path.dirname(file), name + ".") for name, file in noted["modules"].items() if file.endswith("/__init__.py")]
-    places += [(root, "") for root in noted["roots"]]
-    for path in changed:
+    places += [(root, "") for root in noted["roots"] + [top]]
+    for path in sorted(path for path, now in list_files(top).items() if before.get(path) != now):
         is_module = path.endswith(".so") or (path.endswith(".py") and path not in before)
         root, package = max((place for place in places if path.startswith(place[0] + "/")), key=lambda place: len(place[0]))
         name = package + re.sub(r"(/__init__)?\.[^/]*$", "", path[len(root) + 1 :]).replace("/", ".")
@@ -138,31 +160,46 @@ def place_code(projects):
             shutil.move("code/" + name, CODE)
 
 
+def forget(noted):
+    """Removes what the last installation of a project has left, and pip does not know of."""
+    for file in noted["modules"].values():
+        if file.startswith(OWN_DIR):
+            os.remove(file)
+    earlier = find_installed(noted["dir"])
+    if earlier and earlier.info.endswith(".egg-info"):
+        shutil.rmtree(earlier.info)
+
+
 def install_projects():
     """Returns the lines that make pip install the projects' dependencies, and keep it from replacing the projects."""
-    projects, state, lines = json.loads(read("projects.json")) or [], load_state(), []
-    place_code(projects)
-    for project in projects:
-        top = os.path.normpath(CODE + "/" + project["Dir"])
-        for file in state["projects"].get(top, {}).get("modules", {}).values():
-            if file.startswith(OWN_DIR):
-                os.remove(file)
-        noted = state["projects"][top] = {"dir": top, "roots": [top + "/src", top], "names": [], "mapped": [], "modules": {}}
+    projects, state, lines = list_projects(), load_state(), []
+    for top in list(state["projects"]):
+        is_cloned_again = top.startswith(PREFIX) and os.path.exists(BEFORE)
+        if top in projects or is_cloned_again:
+            forget(state["projects"].pop(top))
+
+    place_code(projects.values())
+    for top, project in projects.items():
+        noted = state["projects"][top] = new_note(top, [top + "/src", top])
         if not is_chosen(project):
             continue
 
         if project.get("IsBuilt"):
-            build(project, top, noted)
+            before = list_files(top)
+            build(project, top)
+            package = note_installed(noted)
+            keep_products(top, before, noted)
         elif "Table" in project:
             if not install_alone("--quiet", make_wheel(project["Table"])):
                 sys.exit(f"The project in {top} cannot be installed.")
             mark_editable(find_packages([SITE])[normalize(project["Table"]["Name"])].info, top)
+            package = note_installed(noted)
         else:
             continue
 
-        package = find_installed(top)
-        noted["names"] = sorted({package.name.replace("-", "_")} | package.list_tops() - {"src", "tests"})
-        noted["package"] = package.name
+        # An old setuptools does not read pyproject.toml, and succeeds.
+        if package.name != normalize(project.get("Table", {}).get("Name", package.name)):
+            sys.exit(f"The project in {top} has been installed as {package.name}: choose an image with a newer pip and setuptools.")
         lines.append("%s[%s]==%s" % (package.name, ",".join(project.get("Extras", [])), package.version))
 
     save_state(state)
@@ -196,7 +233,7 @@ def link_pythons():
             project["names"] = sorted({*project["names"], *releases[project["package"]].list_tops()} - {"tests"})
 
     # Only pip builds on the image's packages. Compiled packages need their version of Python, and conda's need its libraries.
-    setup = {"code": CODE, "site": SITE, "image": image, "foreign": foreign, "projects": projects, "modules": modules}
+    setup = {"code": CODE, "prefix": PREFIX, "site": SITE, "image": image, "foreign": foreign, "projects": projects, "modules": modules}
     setup.update(sees_image=INSTALLER == "pip", is_seen=INSTALLER != "conda" and tag == sys.implementation.cache_tag)
     write(OWN_DIR + "/ddocker_site.py", f"SETUP = {setup!r}\n" + read("scripts/ddocker_site.py"))
     py_compile.compile(OWN_DIR + "/ddocker_site.py")
@@ -211,7 +248,7 @@ def link_pythons():
 
 def check_projects():
     """Refuses an environment in which a Python would import anything else in place of the user's code."""
-    sent = [os.path.normpath(CODE + "/" + project["Dir"]) for project in json.loads(read("projects.json")) or []]
+    sent = list_projects()
     own = [project for top, project in load_state()["projects"].items() if top in sent and "package" in project]
     for project in own:
         if not find_installed(project["dir"]):

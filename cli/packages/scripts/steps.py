@@ -1,7 +1,6 @@
 """steps.py PREFIX LAYER INSTALLER STEP: the parts of install.sh that need Python."""
 
 import glob
-import json
 import os
 import platform
 import re
@@ -9,10 +8,10 @@ import subprocess
 import sys
 from urllib.parse import unquote
 
-from environment import CODE, PREFIX, SITE
-from environment import find_packages, find_visible, list_files, load_state, normalize, read, save_state, write
-from projects import check_projects, install_alone, install_projects, link_pythons
-from update import BEFORE, begin_update, end_update, list_unasked
+from environment import BEFORE, CODE, OPTIONS, PREFIX, SITE
+from environment import find_packages, find_visible, list_files, list_needed, list_projects, load_state, normalize, read, save_state, write
+from projects import check_projects, install_alone, install_projects, link_pythons, note_clones
+from update import begin_update, end_update, list_unasked
 
 # BUILD_FILE matches the paths of the files that say how a package is built, and VARIABLE the names that they may look up.
 BUILD_FILE = re.compile(r"/(setup\w*\.py|\w*(build|backend)\w*\.py|\w*(builder|backend|build_tools|setup_helpers)/\w+\.py|"
@@ -32,12 +31,14 @@ def install_requirements():
     # The sources stay for list_builds.
     if subprocess.call([sys.executable, "-m", "pip", "install", "--no-clean", "-r", "requirements.txt"]):
         sys.exit(1)
+    note_clones()
 
     # For a URL, pip is content with the image's or conda's release if that has the same version.
     origins = [package.origin.get("url", "") for package in find_packages([SITE]).values()]
+    named = {f"{need.name} @ {need.url}" for need in list_needed() if need.url}
     missed = []
-    for line in lines:
-        path = re.match(r"(?!-)[^/;]*(?://[^/]*)?(/[^@#?;\[\s]+)", os.path.expandvars(line))
+    for line in sorted(named) + [line for line in lines if not re.match(r"[\w.-]+\s*(\[.*?\])?\s*@", line)]:
+        path = re.match(r"(?!-)[^/;]*(?://[^/]*)?(/[^@#?;\[\s]+)", os.path.expandvars(OPTIONS.sub("", line)))
         if path and not any(unquote(path.group(1)) in unquote(origin) for origin in origins):
             missed.append(line)
     write("missed.txt", "\n".join(missed))
@@ -52,7 +53,7 @@ def list_builds():
     files = [path for path in sources if BUILD_FILE.search(path)]
 
     # The user's own programs also have such names, and read what changes from run to run.
-    for project in json.loads(read("projects.json")) or []:
+    for project in list_projects().values():
         files += [CODE + "/" + name for name in project.get("BuildFiles", [])]
     names = {first or second for file in files for first, second in VARIABLE.findall(read(file))}
 
@@ -64,7 +65,7 @@ def list_builds():
 
 def find_cloned(package):
     """Returns the commit of a package that pip has cloned for "-e git+URL"."""
-    clone = re.search(PREFIX + "/src/[^/]+", package.origin.get("url", package.info))
+    clone = re.search(PREFIX + "/src/[^/]+", package.origin.get("url", ""))
     return clone and read(clone.group() + "/.ddocker-commit").strip()
 
 

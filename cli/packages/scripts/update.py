@@ -9,10 +9,8 @@ import re
 import stat
 import sys
 
-from environment import INSTALLER, LAYER, PREFIX, SITE
-from environment import find_packages, find_visible, list_files, load_state, normalize, read
-
-BEFORE = "before.marshal"
+from environment import BEFORE, INSTALLER, LAYER, PREFIX, SITE
+from environment import find_packages, find_visible, list_files, list_needed, load_state, normalize, read
 
 
 def list_conda():
@@ -27,18 +25,6 @@ def list_versions():
     return versions
 
 
-def list_needs(package):
-    needs = package.metadata.get_all("Requires-Dist") or []
-    condition = ""
-    for line in [] if needs else read(package.info + "/requires.txt").split("\n"):
-        if line.startswith("["):
-            extra, _, marker = line.strip("[]").partition(":")
-            condition = " ; " + " and ".join(filter(None, [marker and f"({marker})", extra and f'extra == "{extra}"']))
-        elif line:
-            needs.append(line + condition)
-    return needs
-
-
 def list_unasked():
     """Returns the installed packages to which no line leads. Only uv removes those."""
     records = {name: json.loads(read(file) or "{}") for name, file in list_conda().items()}
@@ -49,27 +35,9 @@ def list_unasked():
     if not os.path.exists("requirements.txt"):
         return unasked
 
-    from pip._vendor.packaging.requirements import InvalidRequirement, Requirement
-
-    visible, reached = find_visible(), set()
-    pending = [(re.sub(r"\s--?[a-z].*", "", line), "") for line in read("requirements.txt").splitlines()]
-    pending += [(name, "") for name, package in visible.items() if package.origin and not package.origin.get("dir_info")]
-    while pending:
-        line, asker = pending.pop()
-        try:
-            need = Requirement(line)
-        except InvalidRequirement:  # an option or a URL
-            continue
-
-        name = normalize(need.name)
-        if name in visible and (not need.marker or need.marker.evaluate({"extra": asker})):
-            for extra in {"", *need.extras, *map(normalize, need.extras)}:
-                if (name, extra) not in reached:
-                    reached.add((name, extra))
-                    pending += [(line, extra) for line in list_needs(visible[name])]
-
+    reached = {normalize(need.name) for need in list_needed()}
     by_pip = [name for name, package in find_packages([SITE]).items() if read(package.info + "/INSTALLER").strip() != "conda"]
-    return unasked | {name for name in by_pip if (name, "") not in reached}
+    return unasked | {name for name in by_pip if name not in reached}
 
 
 def begin_update():
