@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"cmp"
 	"compress/gzip"
+	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -107,7 +109,14 @@ func (p project) write(pairs ...string) {
 // want runs a script in the project, and returns its output, which must contain the pattern.
 func (p project) want(script, pattern string) string {
 	p.t.Helper()
-	return p.user.Want(p.t, "cd "+p.dir+"\n"+script, `(?s:.*)`+pattern+`(?s:.*)`)[0]
+	ctx, cancel := context.WithTimeout(p.t.Context(), examplePatience)
+	defer cancel()
+
+	said, err := p.user.Command(ctx, "cd "+p.dir+"\n"+script).CombinedOutput()
+	if err != nil || !regexp.MustCompile(pattern).Match(said) {
+		p.t.Fatalf("%s\n%v; want %q, got:\n%s", script, err, pattern, said)
+	}
+	return string(said)
 }
 
 // submit returns the start of a command line.
