@@ -94,19 +94,29 @@ func (l *links) find(source Identity) (*place, error) {
 	return &p, nil
 }
 
+// trace returns the names of the directories that lead from the root to a place.
+func (l *links) trace(to *place) (names []string, err error) {
+	for offset := to.dir; offset != inRoot; {
+		p, err := l.read(offset)
+		if err != nil {
+			return nil, err
+		}
+		names, offset = append(names, p.name), p.dir
+	}
+
+	slices.Reverse(names)
+	return names, nil
+}
+
 // link gives the file at a place another name.
 func (l *links) link(root int, first *place, dir int, name string) error {
 	if first.dir != l.lastDir {
-		var names []string
-		for offset := first.dir; offset != inRoot; {
-			p, err := l.read(offset)
-			if err != nil {
-				return err
-			}
-			names, offset = append(names, p.name), p.dir
+		names, err := l.trace(first)
+		if err != nil {
+			return err
 		}
 		fd, err := openDir(root, ".")
-		for _, name := range slices.Backward(names) {
+		for _, name := range names {
 			if parent := fd; err == nil {
 				fd, err = openDir(parent, name)
 				closeAll(parent)
