@@ -3,6 +3,7 @@ package engine
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"log/slog"
 	"net"
@@ -67,6 +68,7 @@ type Engine struct {
 	freeze      func(ctx context.Context, ids []string) (thaw func() error, err error) // see Config
 	makeRoom    func(context.Context)                                                  // see Config
 	witnessed   Testimony                                                              // see Config
+	life        string                                                                 // tells this process from earlier agents
 	pauses      pauses
 	inspected   inspectCache
 	aliasing    chan struct{} // has an entry while the aliases of GPUs are changed
@@ -117,7 +119,7 @@ func New(cfg Config) (*Engine, error) {
 	e := &Engine{dial: dial, local: local, socket: path, remote: cfg.Dial == nil && !local, log: log, root: "/", cpuTime: cfg.CPUTime, aliasing: make(chan struct{}, 1), doubts: make(chan struct{}, 1)}
 	e.pauses.over, e.pauses.requests = map[string]chan struct{}{}, map[string]int{}
 	e.makeRoom, e.leftovers = cfg.MakeRoom, make(chan struct{}, 1)
-	e.witnessed = cfg.Witnessed
+	e.witnessed, e.life = cfg.Witnessed, rand.Text()
 	e.imageCache = openImageCache(cfg.ImageCache)
 	if e.freeze = cfg.Freeze; e.freeze == nil {
 		e.freeze = e.freezeGroups

@@ -13,11 +13,12 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// An engine with containerd's store does not say where a container's files are, so its containerd is asked. Both calls
-// only read.
+// An engine with containerd's store does not say where a container's files are, so its containerd is asked. The calls
+// in this file only read.
 
 func dialContainerd(info system.Info) (*grpc.ClientConn, error) {
-	return grpc.NewClient("unix://"+strings.TrimPrefix(info.Containerd.Address, "unix://"), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	return grpc.NewClient("unix://"+strings.TrimPrefix(info.Containerd.Address, "unix://"),
+		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithWriteBufferSize(blobChunk/4))
 }
 
 // snapshotterRoot returns the directory of the engine's snapshotter.
@@ -66,4 +67,45 @@ func snapshotDirs(ctx context.Context, info system.Info, id string) (upper strin
 		}
 	}
 	return "", nil, outOfReach("its containerd has no overlay for container %s", id)
+}
+
+// containerd is a connection to the engine's own, which the caller closes.
+type containerd struct {
+	conn                   *grpc.ClientConn
+	namespace, snapshotter string
+}
+
+// openContainerd returns an [*OutOfReachError] unless the agent can use the layers in containerd's store as they are.
+func (e *Engine) openContainerd(ctx context.Context) (*containerd, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	info, err := e.reachableInfo(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if !usesSnapshotter(info) || remapOf(info) != "" {
+		return nil, outOfReach("its Docker Engine does not use containerd's store, or has userns-remap")
+	}
+
+	conn, err := dialContainerd(info)
+	return &containerd{conn, info.Containerd.Namespaces.Containers, info.Driver}, err
+}
+
+// call returns the context for one call.
+func (c *containerd) call(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(metadata.AppendToOutgoingContext(ctx, "containerd-namespace", c.namespace), changeTimeout)
+}
+
+// UnpackedSize returns the disk space of the files of an image's layer in containerd's store, by its ChainID.
+func (e *Engine) UnpackedSize(ctx context.Context, chain string) (int64, error) {
+	c, err := e.openContainerd(ctx)
+	if err != nil {
+		return 0, err
+	}
+	defer c.conn.Close()
+
+	ctx, cancel := c.call(ctx)
+	defer cancel()
+	usage, err := snapshots.NewSnapshotsClient(c.conn).Usage(ctx, &snapshots.UsageRequest{Snapshotter: c.snapshotter, Key: chain})
+	return usage.GetSize(), err
 }

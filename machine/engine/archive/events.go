@@ -3,6 +3,7 @@ package archive
 import (
 	"bufio"
 	"context"
+	"encoding/json"
 	"io"
 	"maps"
 	"net/http"
@@ -43,10 +44,31 @@ type journal struct {
 
 func (j *journal) tell(m *member, action events.Action, details map[string]string) {
 	row, _ := m.summary() // the index has parsed it
+	j.add(subject{m.id, m.Name, row.Image, row.Labels}, action, details)
+}
+
+// TellCommit gives the event of a commit that has passed by the engine to the readers of events. A nil Archive has none.
+func (a *Archive) TellCommit(id string, of *engine.Origin, details map[string]string) {
+	var config struct {
+		Image  string
+		Labels map[string]string
+	}
+	if a != nil && json.Unmarshal(of.Config, &config) == nil {
+		a.events.add(subject{id, of.Name, config.Image, config.Labels}, events.ActionCommit, details)
+	}
+}
+
+// subject is the container of an event.
+type subject struct {
+	id, name, image string
+	labels          map[string]string
+}
+
+func (j *journal) add(m subject, action events.Action, details map[string]string) {
 	attributes := map[string]string{}
-	maps.Copy(attributes, row.Labels)
+	maps.Copy(attributes, m.labels)
 	maps.Copy(attributes, details)
-	attributes["name"], attributes["image"] = m.Name, row.Image
+	attributes["name"], attributes["image"] = m.name, m.image
 
 	now := time.Now()
 	e := events.Message{
