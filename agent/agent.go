@@ -278,7 +278,7 @@ func (a *agent) buildNode() {
 		Relay:          a.buildRelay(), Spreading: spreading,
 		Images: a.mover, Library: a.library, Disks: a.disks, Room: a.room,
 		Files: a.files, Archive: a.archive, ArchivesAll: a.Cfg.ArchivesAll, Datasets: a.data, HasLeader: a.hasLeader,
-		DatasetsFile: filepath.Join(a.Cfg.DataDir, fileDatasets),
+		DatasetsFile: filepath.Join(a.Cfg.DataDir, fileDatasets), CommitDir: filepath.Join(a.Cfg.DataDir, dirCommits),
 		CheckDataset: func(ctx context.Context, node, id string) error { return a.api.CheckDataset(ctx, node, id) },
 		BringDataset: func(ctx context.Context, node, id string, purpose disk.Purpose) error {
 			return a.api.BringDataset(ctx, node, id, purpose)

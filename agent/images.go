@@ -17,19 +17,23 @@ import (
 // copied.
 const dirImages = "images"
 
+// dirCommits is the CommitDir of the node.
+const dirCommits = "commits"
+
 // buildImages builds the parts that copy images between this engine and others.
 func (a *agent) buildImages() {
 	own := imageEngine{a.engine}
 	a.library = store.NewLibrary(store.LibraryConfig{Engine: own, Root: own.root, Logger: a.Cfg.Logger})
 	a.mover = image.New(image.Config{
 		Self: a.ID.NodeID(), Engine: own, Backend: a.library, Dir: filepath.Join(a.Cfg.DataDir, dirImages),
-		Peer:    func(id string) http.RoundTripper { return link.NodeTransport{Transport: a.Transport, ID: id} },
-		From:    func(r *http.Request) string { return link.CallerNode(r.Context()) },
-		Room:    a.room,
-		Remove:  own.remove,
-		Restore: func(ctx context.Context, id string) error { return a.node.Images.RestoreCode(ctx, id) },
-		Logger:  a.Cfg.Logger,
-		Crash:   a.Cfg.Crash,
+		Peer:           func(id string) http.RoundTripper { return link.NodeTransport{Transport: a.Transport, ID: id} },
+		From:           func(r *http.Request) string { return link.CallerNode(r.Context()) },
+		Room:           a.room,
+		Remove:         own.remove,
+		Restore:        func(ctx context.Context, id string) error { return a.node.Images.RestoreCode(ctx, id) },
+		OpenLayerStore: own.openLayerStore,
+		Logger:         a.Cfg.Logger,
+		Crash:          a.Cfg.Crash,
 	})
 }
 
@@ -64,6 +68,14 @@ func (e imageEngine) remove(ctx context.Context, id string) error {
 		return nil
 	}
 	return asUnknownImage(err)
+}
+
+func (e imageEngine) openLayerStore(ctx context.Context) (image.LayerStore, error) {
+	layers, err := e.OpenLayerStore(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return layers, nil
 }
 
 func asUnknownImage(err error) error {

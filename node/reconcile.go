@@ -59,6 +59,9 @@ func (n *Node) Reconcile(ctx context.Context) error {
 		n.CloseToNew(ctx, ledger.EngineSilent)
 		return err
 	}
+	if err := n.Images.RepairLoads(ctx); err != nil {
+		n.Log.Warn("remains of interrupted commits or copies of images not removed yet", "err", err)
+	}
 	if err := n.Register(ctx); err != nil {
 		return err
 	}

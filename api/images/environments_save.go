@@ -12,8 +12,6 @@ import (
 	"path"
 	"time"
 
-	"github.com/opencontainers/go-digest"
-
 	"ddocker/api/fleet"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
@@ -78,51 +76,30 @@ var errUnlisted = errors.New(`the cluster does not list it: see "ddocker nodes",
 
 // makeEnvironment loads the image into this node's engine, and only then gives it its name.
 func (a *Images) makeEnvironment(c *fleet.Call, t ledger.Target, name string, asked protocol.NewEnvironment) error {
-	ctx := c.Context()
+	extension := image.Extension{Step: "environment " + name, Labels: asked.Labels, Env: asked.Env, Created: time.Now()}
 
-	// The engine needs the layer's digest first. Reading the directory twice saves the disk space for another copy.
-	sum, size, err := a.measureDirectory(ctx, t.Container, asked.Dir)
-	if err != nil {
-		return err
-	}
-	layer, err := a.openDirectory(ctx, t.Container, asked.Dir)
-	if err != nil {
-		return err
-	}
-	defer layer.Close()
-
-	id, err := a.Cfg.Images.Extend(ctx, image.Extension{
-		Base: t.Placement.ImageID, DiffID: sum.String(), Size: size, Content: layer,
-		Step: "environment " + name, Labels: asked.Labels, Env: asked.Env, Created: time.Now(),
+	return a.Cfg.Images.SaveDirectory(c.Context(), t.Container, asked.Dir, image.Draft{
+		Base: t.Placement.ImageID, Configure: extension.Configure,
+		Write: func(w io.Writer) error { return a.copyDirectory(c.Context(), w, t.Container, asked.Dir) },
+		Keep: func(ctx context.Context, id string) error {
+			// The claim keeps the image of a command that was faster from losing the name.
+			claim, _, err := a.claim(c, ledger.Claim{Name: name, Node: a.Cfg.Self, Commit: true})
+			if err != nil {
+				return err
+			}
+			return a.fulfil(ctx, claim, ledger.Image{ID: id}, nil)
+		},
 	})
+}
 
-	// The claim keeps the image of a command that was faster from losing the name.
-	var claim ledger.Claim
-	if err == nil {
-		claim, _, err = a.claim(c, ledger.Claim{Name: name, Node: a.Cfg.Self, Commit: true})
-	}
-	if err == nil {
-		err = a.fulfil(ctx, claim, ledger.Image{ID: id}, nil)
-	}
+// copyDirectory writes a tar of what is in a directory of a container on this node.
+func (a *Images) copyDirectory(ctx context.Context, w io.Writer, container, dir string) error {
+	archive, err := wire.OpenArchive(ctx, a.Local, container, dir+"/.")
 	if err != nil {
-		a.dropUnnamed(ctx, id)
+		return err
 	}
+	defer archive.Close()
+
+	_, err = io.Copy(w, archive)
 	return err
-}
-
-func (a *Images) measureDirectory(ctx context.Context, container, dir string) (digest.Digest, int64, error) {
-	layer, err := a.openDirectory(ctx, container, dir)
-	if err != nil {
-		return "", 0, err
-	}
-	defer layer.Close()
-
-	sum := digest.SHA256.Digester()
-	size, err := io.Copy(sum.Hash(), layer)
-	return sum.Digest(), size, err
-}
-
-// openDirectory streams a tar of what is in a directory of a container on this node.
-func (a *Images) openDirectory(ctx context.Context, container, dir string) (io.ReadCloser, error) {
-	return wire.OpenArchive(ctx, a.Local, container, dir+"/.")
 }

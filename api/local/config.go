@@ -124,6 +124,9 @@ type Images interface {
 	// Flatten makes an image without a name and without a layer of changes, and SaveFlat writes such images: see [image.Mover.Flatten].
 	Flatten(ctx context.Context, f image.Flat) (id string, err error)
 	SaveFlat(ctx context.Context, w io.Writer, images []image.Flat) error
+	// SaveDirectory makes an image whose top layer is a directory of a container of this node. The draft needs no Size, and its
+	// Write reads the directory through the engine.
+	SaveDirectory(ctx context.Context, container, dir string, draft image.Draft) error
 	// CompareCode compares the files of a member on this host with the directory that was sent.
 	CompareCode(ctx context.Context, p *ledger.Placement) (map[string]protocol.SentFile, error)
 	// NameImage gives an image of this engine a name of the cluster. The image's ID may be the

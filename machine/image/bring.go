@@ -233,6 +233,14 @@ func (m *Mover) obtain(f *flight) (brought bool, err error) {
 		if cause := context.Cause(f.ctx); err != nil && cause != nil {
 			return false, cause
 		}
+
+		// A wrong size looks like damage or a lost sender, and is no fault of any node.
+		if r.hasGuess && !r.needsSizes && isSendersFault(err) {
+			r = newRoster(f.id, m.cfg.Self, r.ask)
+			r.needsSizes = true
+			continue
+		}
+
 		switch err.(type) { // not errors.As: a wrapped error is only a reason
 		case nil:
 			return true, nil
@@ -245,6 +253,15 @@ func (m *Mover) obtain(f *flight) (brought bool, err error) {
 		r.again = true
 		m.cfg.Logger.Warn("restarting image transfer", "image", f.id, "err", err)
 	}
+}
+
+// isSendersFault reports whether an attempt has failed for what other nodes have sent, or have not.
+func isSendersFault(err error) bool {
+	switch err.(type) {
+	case *damagedError, *disputedError, *UnavailableError:
+		return true
+	}
+	return false
 }
 
 // holders asks all callers of a flight which nodes have the image.

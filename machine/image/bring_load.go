@@ -75,13 +75,23 @@ func (m *Mover) attempt(f *flight, r *roster) (author string, err error) {
 
 // load streams the missing layers into the engine. If a layer cannot be fetched, the archive
 // breaks off, and the engine discards all of it.
-func (t *transfer) load(missing []Layer, space *allowance) error {
+func (t *transfer) load(missing []Layer, space *allowance) (err error) {
 	ctx, cancel := context.WithCancel(t.flight.ctx)
 	defer cancel()
+
+	body := func(l Layer, w io.Writer) error { return t.layer(ctx, l, w) }
+	if direct := t.beginDirectLoad(ctx, missing, space); direct != nil {
+		defer func() { direct.end(t.flight.ctx, t.image, err == nil) }()
+		if err := direct.addAll(ctx, t.image, missing, body); err != nil {
+			return t.outcome(missing, err, nil)
+		}
+		body = nil
+	}
+
 	archive, w := io.Pipe()
 	packed := make(chan error, 1)
 	go func() {
-		err := t.cfg.Backend.Pack(ctx, w, t.image, missing, func(l Layer, w io.Writer) error { return t.layer(ctx, l, w) })
+		err := t.cfg.Backend.Pack(ctx, w, t.image, missing, body)
 		w.CloseWithError(err)
 		packed <- err
 	}()

@@ -23,6 +23,8 @@ type roster struct {
 	// again is set when an earlier load was damaged. From then on layers come only from holders,
 	// not from other receivers.
 	again bool
+	// hasGuess says that the last description had guessed sizes, and needsSizes that the next must not.
+	hasGuess, needsSizes bool
 
 	current  string          // the node that answered last
 	lost     string          // the node whose connection broke last: others are preferred

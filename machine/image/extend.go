@@ -89,21 +89,16 @@ func (m *Mover) loadMade(ctx context.Context, im *Image, missing []Layer, from s
 		return "", err
 	}
 	defer space.release()
-	archive, w := io.Pipe()
-	packed := make(chan error, 1)
-	go func() {
+
+	isPacked := false
+	err = space.feed(ctx, func(w io.Writer) error {
 		err := m.cfg.Backend.Pack(ctx, w, im, missing, body)
-		w.CloseWithError(err)
-		packed <- err
-	}()
-	err = space.load(ctx, archive)
-	archive.CloseWithError(errArchiveClosed)
-	switch failed := <-packed; {
-	case errors.Is(failed, errArchiveClosed) && err != nil:
+		isPacked = err == nil
+		return err
+	})
+	if !isPacked {
 		return "", err
-	case failed != nil:
-		return "", failed
-	case err != nil:
+	} else if err != nil {
 		return im.ID, err
 	}
 	return im.ID, m.check(ctx, im)

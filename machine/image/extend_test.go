@@ -23,7 +23,7 @@ func TestAnExtensionKeepsTheConfigurationOfItsBase(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if string(im.Config) != expand(want) || im.Layers[0].Size != 5 || im.Layers[1] != (Layer{top, ChainID(low, top), 7}) {
+		if string(im.Config) != expand(want) || im.Layers[0].Size != 5 || im.Layers[1] != (Layer{DiffID: top, Chain: ChainID(low, top), Size: 7}) {
 			t.Errorf("got %s\nwith %v", im.Config, im.Layers)
 		}
 	}

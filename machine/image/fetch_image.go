@@ -27,7 +27,7 @@ func (m *Mover) describe(ctx context.Context, r *roster) (author string, im *Ima
 		if err != nil {
 			return "", nil, err
 		}
-		im, err := m.description(ctx, node, r.id)
+		im, err := m.description(ctx, node, r)
 		if err == nil {
 			r.good(node)
 			return node, im, nil
@@ -40,8 +40,12 @@ func (m *Mover) describe(ctx context.Context, r *roster) (author string, im *Ima
 }
 
 // description returns one node's description of an image.
-func (m *Mover) description(ctx context.Context, node, id string) (*Image, error) {
-	a, err := m.get(ctx, node, question{path: "/rpc/image/" + id, silence: stallTimeout})
+func (m *Mover) description(ctx context.Context, node string, r *roster) (*Image, error) {
+	q := question{path: "/rpc/image/" + r.id, silence: stallTimeout}
+	if r.needsSizes {
+		q.path += "?measure=1"
+	}
+	a, err := m.get(ctx, node, q)
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +64,8 @@ func (m *Mover) description(ctx context.Context, node, id string) (*Image, error
 	if err := json.Unmarshal(text, told); err != nil {
 		return nil, falsehood("its description of the image is damaged: %v", err)
 	}
-	return believe(id, told)
+	r.hasGuess = told.IsGuessed
+	return believe(r.id, told)
 }
 
 // believe checks a description and returns the image. Only the sizes of the layers are not proven
@@ -85,6 +90,7 @@ func believe(id string, told *Image) (*Image, error) {
 		}
 		im.Layers[i].Size = l.Size
 	}
+	im.NeedsSave = told.NeedsSave
 	return im, nil
 }
 

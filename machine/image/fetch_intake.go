@@ -135,7 +135,7 @@ func (in *intake) pour(ctx context.Context, s *stream, to int64) error {
 		if err != nil {
 			return err
 		}
-		n, err := s.Read(p[:min(int64(len(p)), to-at)])
+		n, err := s.plain.Read(p[:min(int64(len(p)), to-at)])
 		if n > 0 {
 			in.flow.filled(n)
 			at += int64(n)
@@ -144,13 +144,17 @@ func (in *intake) pour(ctx context.Context, s *stream, to int64) error {
 			return fmt.Errorf("interrupted at byte %d of %d: %w", at, to, err)
 		}
 	}
+
+	// The connection serves again only after the end of the answer.
+	_, _ = io.CopyN(io.Discard, s.answer, chunkSize) // the layer is here
 	return nil
 }
 
 // stream is a layer that a node sends, starting at byte at.
 type stream struct {
 	*answer
-	at int64
+	at    int64
+	plain io.Reader // the body without its encoding
 }
 
 // redirectError means that another node forwards the layer.
@@ -177,11 +181,13 @@ func (in *intake) open(ctx context.Context, node string, asked span, way string)
 	case a.StatusCode != http.StatusPartialContent:
 		err = a.refusal()
 	default:
-		at, rangeErr := in.ranged(a, asked.from, way)
-		if rangeErr == nil {
-			return &stream{a, at}, nil
+		s := &stream{answer: a}
+		if s.at, err = in.ranged(a, asked.from, way); err == nil {
+			s.plain, err = encoding(a.Header.Get("Content-Encoding")).decode(a)
 		}
-		err = rangeErr
+		if err == nil {
+			return s, nil
+		}
 	}
 	a.Close()
 	return nil, err

@@ -51,10 +51,10 @@ func (t *transfer) receive(ctx context.Context, l Layer, w io.Writer) error {
 	err := in.drain(ctx, w)
 	if err != nil {
 		in.flow.fail(err)
+		cancel()
 	} else if l.Size < windowSize {
 		t.recent.add(p, in.flow.ring) // openFlow made it for this layer alone
 	}
-	cancel()
 	<-full
 	t.closeFlow(p, in.flow)
 	return err

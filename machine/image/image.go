@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
+	"strings"
 )
 
 // Image describes an image. It proves itself: ID is the SHA-256 of Config, and Config contains
@@ -16,6 +18,10 @@ type Image struct {
 	Config []byte
 	// Layers lists the layers, bottom first.
 	Layers []Layer
+	// IsGuessed says that the sizes of some layers are only very likely.
+	IsGuessed bool `json:",omitempty"`
+	// NeedsSave says that the holder reads the layers with docker save.
+	NeedsSave bool `json:",omitempty"`
 }
 
 // Layer is one layer of an image.
@@ -27,6 +33,24 @@ type Layer struct {
 	Chain string
 	// Size is the size of that tar, in bytes.
 	Size int64
+	// File, unless it is empty, is the name under which the archive for Pack has the layer already.
+	File string `json:"-"`
+}
+
+// InOrder returns each DiffID of some of the image's layers once, in the order in which they are fetched. That is bottom first, so
+// that they can be unpacked on the way. But a holder that needs docker save can send all from one save only if they are ordered by
+// DiffID, as that is since engine 25.
+func (im *Image) InOrder(layers []Layer) (ordered []Layer) {
+	for _, l := range layers {
+		if !slices.ContainsFunc(ordered, func(earlier Layer) bool { return earlier.DiffID == l.DiffID }) {
+			ordered = append(ordered, l)
+		}
+	}
+
+	if im.NeedsSave {
+		slices.SortFunc(ordered, func(a, b Layer) int { return strings.Compare(a.DiffID, b.DiffID) })
+	}
+	return ordered
 }
 
 // ErrNotFound means that there is no such image or layer here.
@@ -47,7 +71,8 @@ type Backend interface {
 	// Missing returns the layers of an image that the engine lacks, bottom first.
 	Missing(ctx context.Context, im *Image) ([]Layer, error)
 	// Pack writes an archive of the image, without a name, for the engine's load. It contains
-	// only the missing layers. Pack calls body to write each of them.
+	// only the missing layers. Pack calls body to write each of them. With a nil body, a
+	// [LayerStore] has got them, and the archive leaves them out.
 	Pack(ctx context.Context, w io.Writer, im *Image, missing []Layer, body func(Layer, io.Writer) error) error
 }
 

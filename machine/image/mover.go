@@ -46,6 +46,8 @@ type Config struct {
 	// Restore is called when another node asks for an image that the engine lacks. It loads the image, or returns an error that
 	// wraps ErrNotFound. It may be nil.
 	Restore func(ctx context.Context, id string) error
+	// OpenLayerStore fails unless the engine has containerd's store. It may be nil.
+	OpenLayerStore func(context.Context) (LayerStore, error)
 	// Logger defaults to slog.Default.
 	Logger *slog.Logger
 	// Crash lets tests end the agent at named steps. It is nil in production.
@@ -130,18 +132,27 @@ func (m *Mover) sweep(ctx context.Context) {
 	}
 }
 
-// settle removes the remains of an interrupted load. It does so in a flight that no caller can
-// join, so a Bring of the same image waits until the cleanup is over.
-func (m *Mover) settle(ctx context.Context, id string) {
+// occupy returns a flight that no caller can join, so a Bring of the image waits until it has landed. It returns nil if the
+// image has a flight.
+func (m *Mover) occupy(id string) *flight {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.stopped || m.flights[id] != nil {
+		return nil
+	}
+
 	f := newFlight(id)
 	f.sealed = true
-	m.mu.Lock()
-	if m.stopped || m.flights[id] != nil {
-		m.mu.Unlock()
+	m.flights[id] = f
+	return f
+}
+
+// settle removes the remains of an interrupted load.
+func (m *Mover) settle(ctx context.Context, id string) {
+	f := m.occupy(id)
+	if f == nil {
 		return
 	}
-	m.flights[id] = f
-	m.mu.Unlock()
 	defer m.land(f)
 	if r, found := m.journal.find(id); !found || !r.Loading {
 		return // a flight that has just ended cleaned up already
@@ -156,11 +167,7 @@ func (m *Mover) settle(ctx context.Context, id string) {
 // still finish its load, so the journal keeps the record for a while. scrap works even if ctx has
 // ended.
 func (m *Mover) scrap(ctx context.Context, id string, late bool) error {
-	limit := undoTimeout
-	if ctx.Err() != nil {
-		limit = lastUndo
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
+	ctx, cancel := undoContext(ctx)
 	defer cancel()
 	images, err := m.cfg.Engine.List(ctx)
 	if err != nil {
@@ -190,6 +197,15 @@ func (m *Mover) scrap(ctx context.Context, id string, late bool) error {
 		return m.journal.miss(id, time.Now())
 	}
 	return m.journal.forget(id)
+}
+
+// undoContext returns the context for a cleanup, which works even if ctx has ended.
+func undoContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	limit := undoTimeout
+	if ctx.Err() != nil {
+		limit = lastUndo
+	}
+	return context.WithTimeout(context.WithoutCancel(ctx), limit)
 }
 
 // same reports whether the engine's image engineID is the image id, or would have become it.

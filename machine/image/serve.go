@@ -25,6 +25,8 @@ const (
 //	GET /rpc/image/{id}                an Image, as JSON
 //	GET /rpc/image/{id}/layer/{chain}  bytes of a layer, by Range
 //
+// With measure=1, the image has no guessed sizes. The bytes may have a Content-Encoding.
+//
 // If another node is receiving the layer and forwards it, the answer to the second request is 307
 // with the name of that node in the header Ddocker-Forwarder. With direct=1 this host always
 // sends the layer itself.
@@ -62,6 +64,12 @@ func (m *Mover) lookUp(w http.ResponseWriter, r *http.Request) (*Image, error) {
 		return nil, fmt.Errorf("%w %.80q", ErrNotFound, id)
 	}
 	return patiently(w, r, func(ctx context.Context) (*Image, error) {
+		if backend, hasGzip := m.cfg.Backend.(GzipBackend); hasGzip && r.URL.Query().Has("measure") {
+			if err := backend.Measure(ctx, id); err != nil {
+				return nil, err
+			}
+		}
+
 		im, err := m.cfg.Backend.Image(ctx, id)
 		if !errors.Is(err, ErrNotFound) || m.cfg.Restore == nil || m.isFetching(id) {
 			return im, err

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"strconv"
@@ -98,7 +97,7 @@ func (m *Mover) forward(w http.ResponseWriter, r *http.Request, fl *flow, asked 
 	if asked, err = asked.within(fl.size); err != nil {
 		return err
 	}
-	m.copyOut(w, asked, fl.size, func(p []byte) (int, error) { return fo.read(r.Context(), p) })
+	m.copyOut(w, asked, fl.size, plainSource(asked, func(p []byte) (int, error) { return fo.read(r.Context(), p) }))
 	return nil
 }
 
@@ -108,7 +107,7 @@ func (m *Mover) forwardRecent(w http.ResponseWriter, content []byte, asked span)
 	size := int64(len(content))
 	asked, err := asked.within(size)
 	if err == nil {
-		m.copyOut(w, asked, size, bytes.NewReader(content[asked.from:]).Read)
+		m.copyOut(w, asked, size, plainSource(asked, bytes.NewReader(content[asked.from:]).Read))
 	}
 	return err
 }
@@ -136,46 +135,86 @@ func (m *Mover) send(w http.ResponseWriter, r *http.Request, p part, asked span)
 		return nil
 	}
 	defer m.lines.leave(p)
-	body, err := patiently(w, r, func(ctx context.Context) (io.ReadCloser, error) {
-		return m.cfg.Backend.Open(ctx, p.id, p.chain, asked.from)
-	})
+	from, err := patiently(w, r, func(ctx context.Context) (source, error) { return m.openSource(ctx, p, asked, size) })
 	if err != nil {
 		return err
 	}
-	defer body.Close()
-	m.copyOut(w, asked, size, func(p []byte) (int, error) {
-		n, err := body.Read(p)
-		s.pos.Add(int64(n))
+	defer from.close()
+
+	// The line needs about the position in the plain layer.
+	read, left, plainPerByte := from.read, from.length, float64(asked.to-asked.from)/float64(from.length)
+	from.read = func(p []byte) (int, error) {
+		n, err := read(p)
+		left -= int64(n)
+		s.pos.Store(asked.to - int64(float64(left)*plainPerByte))
 		return n, err
-	})
+	}
+	m.copyOut(w, asked, size, from)
 	return nil
+}
+
+// source gives the bytes of an answer.
+type source struct {
+	read     func([]byte) (int, error)
+	close    func() error // nil if there is nothing to close
+	length   int64        // how many bytes are to be read
+	encoding encoding
+}
+
+func plainSource(asked span, read func([]byte) (int, error)) source {
+	return source{read: read, length: asked.to - asked.from, encoding: encodingFor(asked.to - asked.from)}
+}
+
+// openSource opens a part of one of this host's layers, which has size bytes.
+func (m *Mover) openSource(ctx context.Context, p part, asked span, size int64) (source, error) {
+	if backend, hasGzip := m.cfg.Backend.(GzipBackend); hasGzip && asked == (span{0, size}) {
+		if blob, length, _ := backend.OpenGzip(ctx, p.id, p.chain); blob != nil { // after an error, Open has other ways
+			return source{read: blob.Read, close: blob.Close, length: length, encoding: asStored}, nil
+		}
+	}
+
+	layer, err := m.cfg.Backend.Open(ctx, p.id, p.chain, asked.from)
+	if err != nil {
+		return source{}, err
+	}
+	from := plainSource(asked, layer.Read)
+	from.close = layer.Close
+	return from, nil
 }
 
 // copyOut sends a part of a layer of size bytes. It breaks the connection if the bytes end too
 // early, or if the receiver takes none for stallTimeout.
-func (m *Mover) copyOut(w http.ResponseWriter, asked span, size int64, read func([]byte) (int, error)) {
+func (m *Mover) copyOut(w http.ResponseWriter, asked span, size int64, from source) {
 	h := w.Header()
 	h.Set("Content-Type", "application/octet-stream")
-	h.Set("Content-Length", strconv.FormatInt(asked.to-asked.from, 10))
 	h.Set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", asked.from, asked.to-1, size))
+	if from.encoding != plain {
+		h.Set("Content-Encoding", string(from.encoding))
+	}
+	if from.encoding != quick {
+		h.Set("Content-Length", strconv.FormatInt(from.length, 10))
+	}
 	w.WriteHeader(http.StatusPartialContent)
 	out := http.NewResponseController(w)
 	out.Flush() // the first byte may take a while
 	buffer := m.chunks.Get().(*[]byte)
 	defer m.chunks.Put(buffer)
-	for at := asked.from; at < asked.to; {
-		n, err := read((*buffer)[:min(chunkSize, asked.to-at)])
+	body := from.encoding.encode(w)
+	for left := from.length; left > 0; {
+		n, err := from.read((*buffer)[:min(chunkSize, left)])
 		if n > 0 {
 			out.SetWriteDeadline(time.Now().Add(stallTimeout)) // if deadlines are not supported, the write blocks until the connection ends
-			if _, err := w.Write((*buffer)[:n]); err != nil {
+			if _, err := body.Write((*buffer)[:n]); err != nil {
 				return
 			}
-			at += int64(n)
+			left -= int64(n)
 			m.cfg.Crash.At(crash.ImageSending)
 		}
-		if err != nil && at < asked.to {
+		if err != nil && left > 0 {
 			panic(http.ErrAbortHandler)
 		}
 	}
-	out.SetWriteDeadline(time.Time{}) // the connection may be used again
+	if body.Close() == nil {
+		out.SetWriteDeadline(time.Time{}) // the connection may be used again
+	}
 }

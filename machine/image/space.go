@@ -26,9 +26,10 @@ type allowance struct {
 	mover   *Mover
 	id      string
 	bytes   int64
-	files   int64       // claimed so far
-	dirs    []string    // each gets the whole image
-	claim   *disk.Claim // nil if space is not checked
+	files   int64        // claimed so far
+	dirs    []string     // each gets the whole image
+	claim   *disk.Claim  // nil if space is not checked
+	seen    atomic.Int64 // files so far
 	refusal atomic.Pointer[NoSpaceError]
 }
 
@@ -109,13 +110,33 @@ func (a *allowance) release() {
 	}
 }
 
-// load gives an archive to the engine. No description of an image says how many files it has, so they are counted on the way.
-// The archive breaks off when they are too many, which is before the engine unpacks them.
+// feed loads the archive that pack writes. It returns the error that has caused the others.
+func (a *allowance) feed(ctx context.Context, pack func(io.Writer) error) error {
+	archive, w := newBufferedPipe()
+	packed := make(chan error, 1)
+	go func() {
+		err := pack(w)
+		w.CloseWithError(err)
+		packed <- err
+	}()
+
+	err := a.load(ctx, archive)
+	archive.Close()
+	return firstCause(<-packed, err)
+}
+
+// load gives an archive to the engine.
 func (a *allowance) load(ctx context.Context, archive io.Reader) error {
+	return a.watch(ctx, archive, a.mover.cfg.Engine.Load)
+}
+
+// watch passes an archive or a layer on. No description of an image says how many files it has, so they are counted on the way.
+// The tar breaks off when they are too many.
+func (a *allowance) watch(ctx context.Context, tar io.Reader, take func(context.Context, io.Reader) error) error {
 	if a.claim != nil {
-		archive = &fileCounter{archive: archive, counted: func(files int64) error { return a.claimFiles(ctx, files) }}
+		tar = &fileCounter{archive: tar, counted: func(more int64) error { return a.claimFiles(ctx, a.seen.Add(more)) }}
 	}
-	err := a.mover.cfg.Engine.Load(ctx, archive)
+	err := take(ctx, tar)
 	if refusal := a.refusal.Load(); refusal != nil {
 		return refusal
 	}
@@ -148,22 +169,21 @@ func (a *allowance) claimFiles(ctx context.Context, files int64) error {
 // fileCounter estimates the files in a tar of tars by the blocks that look like headers.
 type fileCounter struct {
 	archive io.Reader
-	counted func(files int64) error
+	counted func(more int64) error
 	next    int // where the next block to examine begins, relative to the next read
-	files   int64
 }
 
 func (c *fileCounter) Read(p []byte) (int, error) {
 	n, err := c.archive.Read(p)
-	before := c.files
+	var files int64
 	for ; c.next+tarMagicAt < n; c.next += tarBlock {
 		if bytes.HasPrefix(p[c.next+tarMagicAt:n], []byte(tarMagic)) {
-			c.files++
+			files++
 		}
 	}
 	c.next -= n
-	if c.files > before {
-		if err := c.counted(c.files); err != nil {
+	if files > 0 {
+		if err := c.counted(files); err != nil {
 			return 0, err
 		}
 	}

@@ -22,8 +22,9 @@ func TestAnArchiveBreaksOffAtTooManyFiles(t *testing.T) {
 	archive, full := pack(2, pack(100, []byte(tarMagic))), errors.New("full")
 	for inodes, want := range map[int64]error{201: full, 202: nil} {
 		pieces := io.MultiReader(bytes.NewReader(archive[:700]), bytes.NewReader(archive[700:]))
-		_, err := io.Copy(io.Discard, &fileCounter{archive: pieces, counted: func(files int64) error {
-			if files > inodes {
+		var files int64
+		_, err := io.Copy(io.Discard, &fileCounter{archive: pieces, counted: func(more int64) error {
+			if files += more; files > inodes {
 				return full
 			}
 			return nil

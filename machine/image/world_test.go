@@ -3,7 +3,6 @@ package image_test
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"io"
 	"log/slog"
@@ -115,14 +114,10 @@ func (w *world) empty(h *host) {
 	}
 }
 
-// noise returns n bytes that depend on the seed. No two of its blocks are equal.
+// noise returns n bytes that depend on the seed, and cannot be compressed.
 func noise(seed byte, n int) []byte {
-	const block = 64 << 10
 	b := make([]byte, n)
-	rand.NewChaCha8([32]byte{seed}).Read(b[:min(n, block)]) // never fails
-	for at := block; at < n; at += block {
-		binary.LittleEndian.PutUint32(b[copy(b[at:], b[:block])+at-4:], uint32(at))
-	}
+	_, _ = rand.NewChaCha8([32]byte{seed}).Read(b) // never fails
 	return b
 }
 

@@ -158,6 +158,8 @@ type Config struct {
 	BringDataset func(ctx context.Context, node, id string, purpose disk.Purpose) error
 	// CheckDataset asks another node whether its copy is whole now.
 	CheckDataset func(ctx context.Context, node, id string) error
+	// CommitDir has the files of the commits that read a container without its engine.
+	CommitDir string
 	// DatasetsFile lists the spare copies when the agent has ended.
 	DatasetsFile string
 	// Relay answers on this host's ports for containers on other hosts. It is closed when Run ends.

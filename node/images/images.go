@@ -9,6 +9,7 @@ import (
 	lru "github.com/hashicorp/golang-lru"
 
 	"ddocker/consensus/ledger"
+	"ddocker/internal/keyed"
 	"ddocker/machine/image"
 	"ddocker/node/host"
 )
@@ -21,6 +22,10 @@ type Images struct {
 	// fetches are the copies that come here.
 	fetches fetches
 	archive codeArchive
+	// reading has the containers whose files are read without their engine.
+	reading keyed.Locks
+	// hasNoOldLeases belongs to RepairLoads.
+	hasNoOldLeases bool
 	// Naming is held while the images are listed and the list is acted on. If Telling is needed
 	// too, Naming is taken first.
 	Naming host.Mutex

@@ -61,6 +61,10 @@ func (n *Images) makeImage(made *engine.Origin, plan commitPlan, version string,
 		query = maps.Clone(query)
 		query.Add("changes", "LABEL "+protocol.LabelSecrets+"="+plan.marks)
 	}
+	if id, isMade := n.tryDirectCommit(made, query, plan.body); isMade {
+		reply, err = json.Marshal(map[string]string{"Id": id})
+		return host.StatusCreated, reply, err
+	}
 	if !plan.private {
 		return n.Cfg.Engine.Commit(n.Life, version, query.Encode(), plan.body)
 	}

@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -28,11 +27,12 @@ type Containerd struct {
 	blobs  string
 	engine image.Engine
 
-	mu     sync.Mutex          // guards the fields below
-	images map[string]contents // by the engine's ID
-	sizes  map[string]int64    // sizes of the uncompressed tars, by the digest of the blob
-	read   map[string]found    // images that were found recently, by the digest of their configuration
-	strays map[string]string   // DiffIDs of compressed blobs that no image has, by digest
+	mu      sync.Mutex          // guards the fields below
+	images  map[string]contents // by the engine's ID
+	sizes   map[string]int64    // sizes of the uncompressed tars, by the digest of the blob
+	guesses map[string]int64    // results of guessSize, likewise
+	read    map[string]found    // images that were found recently, by the digest of their configuration
+	strays  map[string]string   // DiffIDs of compressed blobs that no image has, by digest
 	// An engine's list takes time for each of its images, so one load does not ask for it at every step.
 	packed   map[string]packed     // the latest results of Pack, by the digest of the configuration
 	lastHeld map[string]descriptor // the latest result of held; it is replaced, never changed
@@ -72,7 +72,7 @@ func NewContainerd(content string, engine image.Engine) *Containerd {
 	return &Containerd{
 		blobs: filepath.Join(content, "blobs/sha256"), engine: engine,
 		images: map[string]contents{}, sizes: map[string]int64{}, read: map[string]found{}, strays: map[string]string{},
-		packed: map[string]packed{},
+		packed: map[string]packed{}, guesses: map[string]int64{},
 	}
 }
 
@@ -372,8 +372,7 @@ func (c *Containerd) holds(d descriptor) bool {
 	return err == nil && info.Size() == d.Size
 }
 
-// Image implements image.Backend. The first time, it decompresses all compressed layers of the
-// image to measure them.
+// Image implements image.Backend.
 func (c *Containerd) Image(ctx context.Context, id string) (*image.Image, error) {
 	its, err := c.reading(ctx, id)
 	if err != nil {
@@ -382,9 +381,11 @@ func (c *Containerd) Image(ctx context.Context, id string) (*image.Image, error)
 	im := *its.image
 	im.Layers = slices.Clone(im.Layers)
 	for i, d := range its.blobs {
-		if im.Layers[i].Size, err = c.size(ctx, d); err != nil {
+		size, isGuessed, err := c.size(ctx, d, im.Layers[i].Chain)
+		if err != nil {
 			return nil, fmt.Errorf("measure layer %s: %w", im.Layers[i].DiffID, err)
 		}
+		im.Layers[i].Size, im.IsGuessed = size, im.IsGuessed || isGuessed
 	}
 	return &im, nil
 }
@@ -397,33 +398,29 @@ func (c *Containerd) Outline(ctx context.Context, id string) ([]image.Layer, err
 	}
 	layers := slices.Clone(its.image.Layers)
 	for i, d := range its.blobs {
-		layers[i].Size = max(d.Size, c.readGzipSize(d))
+		layers[i].Size = max(d.Size, c.readGzipSize(d), c.guessSize(ctx, d, layers[i].Chain))
 	}
 	return layers, nil
 }
 
-// readGzipSize returns the uncompressed size that ends a gzip blob, or 0. It is too low for 4 GiB or more, and for several streams.
-func (c *Containerd) readGzipSize(d descriptor) int64 {
-	path, err := c.blob(d.Digest)
-	if err != nil {
-		return 0
+// size returns the size of a layer's tar.
+func (c *Containerd) size(ctx context.Context, d descriptor, chain string) (size int64, isGuessed bool, err error) {
+	c.mu.Lock()
+	size, isMeasured := c.sizes[d.Digest]
+	c.mu.Unlock()
+	if isMeasured {
+		return size, false, nil
 	}
-	f, err := os.Open(path)
-	if err != nil {
-		return 0
+
+	if size = c.guessSize(ctx, d, chain); size > 0 {
+		return size, true, nil
 	}
-	defer f.Close()
-	var magic, size [4]byte
-	if _, err := f.ReadAt(magic[:], 0); err != nil || compression.Detect(magic[:]) != compression.Gzip {
-		return 0
-	}
-	if _, err := f.ReadAt(size[:], d.Size-int64(len(size))); err != nil {
-		return 0
-	}
-	return int64(binary.LittleEndian.Uint32(size[:]))
+	size, err = c.measure(ctx, d)
+	return size, false, err
 }
 
-func (c *Containerd) size(ctx context.Context, d descriptor) (int64, error) {
+// measure decompresses a layer for its size, the first time.
+func (c *Containerd) measure(ctx context.Context, d descriptor) (int64, error) {
 	c.mu.Lock()
 	size, known := c.sizes[d.Digest]
 	c.mu.Unlock()
@@ -444,17 +441,26 @@ func (c *Containerd) size(ctx context.Context, d descriptor) (int64, error) {
 	return size, nil
 }
 
-// Open implements image.Backend. A compressed layer is always decompressed from its start.
-func (c *Containerd) Open(ctx context.Context, id, chain string, offset int64) (io.ReadCloser, error) {
+// findLayer returns the blob of one of an image's layers.
+func (c *Containerd) findLayer(ctx context.Context, id, chain string) (descriptor, error) {
 	its, err := c.reading(ctx, id)
 	if err != nil {
-		return nil, err
+		return descriptor{}, err
 	}
 	i := slices.IndexFunc(its.image.Layers, func(l image.Layer) bool { return l.Chain == chain })
 	if i < 0 {
-		return nil, fmt.Errorf("%w: image %s has no layer %s", image.ErrNotFound, id, chain)
+		return descriptor{}, fmt.Errorf("%w: image %s has no layer %s", image.ErrNotFound, id, chain)
 	}
-	blob, err := c.open(its.blobs[i])
+	return its.blobs[i], nil
+}
+
+// Open implements image.Backend. A compressed layer is always decompressed from its start.
+func (c *Containerd) Open(ctx context.Context, id, chain string, offset int64) (io.ReadCloser, error) {
+	d, err := c.findLayer(ctx, id, chain)
+	if err != nil {
+		return nil, err
+	}
+	blob, err := c.open(d)
 	if err != nil {
 		return nil, err
 	}

@@ -37,7 +37,7 @@ func (c *Containerd) packWhole(ctx context.Context, w io.Writer, engineID string
 	im.Layers, missing = slices.Clone(im.Layers), nil
 	for i, l := range im.Layers {
 		if d, stray := strays[l.DiffID]; stray {
-			if im.Layers[i].Size, err = c.size(ctx, d); err != nil {
+			if im.Layers[i].Size, err = c.measure(ctx, d); err != nil {
 				return err
 			}
 			missing = append(missing, im.Layers[i])

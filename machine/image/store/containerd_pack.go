@@ -75,17 +75,13 @@ func (c *Containerd) Pack(ctx context.Context, w io.Writer, im *image.Image, mis
 	if err != nil {
 		return err
 	}
-	m := manifest{SchemaVersion: 2, MediaType: typeManifest, Config: &descriptor{
-		MediaType: typeConfig, Digest: im.ID, Size: int64(len(im.Config)),
-	}}
-	for _, l := range im.Layers {
-		d := descriptor{MediaType: typeLayer, Digest: l.DiffID, Size: l.Size}
+	m := plainManifest(im)
+	for i, l := range im.Layers {
 		if !slices.ContainsFunc(missing, func(gap image.Layer) bool { return gap.DiffID == l.DiffID }) {
-			if d, err = c.asHeld(held, l); err != nil {
+			if m.Layers[i], err = c.asHeld(held, l); err != nil {
 				return err
 			}
 		}
-		m.Layers = append(m.Layers, d)
 	}
 	text, err := json.Marshal(m)
 	if err == nil {
@@ -98,6 +94,15 @@ func (c *Containerd) Pack(ctx context.Context, w io.Writer, im *image.Image, mis
 	defer c.mu.Unlock()
 	remember(c.packed, maxNames, im.ID, packed{digest.FromBytes(text).String(), time.Now()})
 	return nil
+}
+
+// plainManifest returns the manifest of an image whose layers have no compression.
+func plainManifest(im *image.Image) manifest {
+	m := manifest{SchemaVersion: 2, MediaType: typeManifest, Config: &descriptor{MediaType: typeConfig, Digest: im.ID, Size: int64(len(im.Config))}}
+	for _, l := range im.Layers {
+		m.Layers = append(m.Layers, descriptor{MediaType: typeLayer, Digest: l.DiffID, Size: l.Size})
+	}
+	return m
 }
 
 // asHeld returns the descriptor of a layer in the store.
@@ -135,7 +140,7 @@ func packLayout(w io.Writer, im *image.Image, m manifest, missing []image.Layer,
 	}
 	blob := func(id string) string { return "blobs/sha256/" + strings.TrimPrefix(id, "sha256:") }
 	p := packer{tar.NewWriter(w)}
-	if err := p.layers(missing, func(l image.Layer) string { return blob(l.DiffID) }, body); err != nil {
+	if err := p.layers(im, missing, func(l image.Layer) string { return blob(l.DiffID) }, body); err != nil {
 		return err
 	}
 	if im.Config != nil {

@@ -298,5 +298,8 @@ func (a *EngineAPI) Pack(_ context.Context, w io.Writer, im *image.Image, missin
 	if a.containerd && len(missing) < len(im.Layers) {
 		return fmt.Errorf("pack image %s: the engine needs all of its %d layers, not %d of them", im.ID, len(im.Layers), len(missing))
 	}
+	if a.containerd && body == nil {
+		return packLayout(w, im, plainManifest(im), missing, nil)
+	}
 	return packDocker(w, im, missing, body)
 }

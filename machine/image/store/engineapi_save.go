@@ -185,7 +185,7 @@ func look(in *tar.Reader, engineID string, diffIDs []string) (*survey, error) {
 func (s *survey) document(text []byte, diffIDs []string) {
 	im, err := image.ParseConfig(text)
 	if err == nil && image.HasLayers(im, diffIDs) && (s.image == nil || im.ID == s.engineID) {
-		s.image = im
+		s.image, im.NeedsSave = im, true
 	}
 }
 

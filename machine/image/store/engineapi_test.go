@@ -104,14 +104,14 @@ func TestEngineAPISavesOnceForAllLayers(t *testing.T) {
 		s := &shelf{}
 		s.put(m.ID, m, saveDocker(t, m))
 		api := NewEngineAPI(s, false)
-		_, err := api.Image(t.Context(), m.ID)
+		told, err := api.Image(t.Context(), m.ID)
 		must(t, err)
 		before := s.saved()
 		send := func(l image.Layer, w io.Writer) error {
 			_, err := w.Write(readLayer(t, api, m, l, 0))
 			return err
 		}
-		must(t, api.Pack(t.Context(), io.Discard, m.Image, m.Layers, send))
+		must(t, api.Pack(t.Context(), io.Discard, told, m.Layers, send))
 		if n := s.saved() - before; n != 1 {
 			t.Errorf("%d layers took %d saves", len(layers), n)
 		}

@@ -200,6 +200,25 @@ func (l *Library) Open(ctx context.Context, id, chain string, offset int64) (io.
 	return s.api.Open(ctx, id, chain, offset)
 }
 
+// OpenGzip implements image.GzipBackend.
+func (l *Library) OpenGzip(ctx context.Context, id, chain string) (io.ReadCloser, int64, error) {
+	s, err := l.find(ctx)
+	direct, hasGzip := s.direct.(image.GzipBackend)
+	if right, read := l.lastCheck(chain); !hasGzip || read && !right {
+		return nil, 0, err
+	}
+	return direct.OpenGzip(ctx, id, chain)
+}
+
+// Measure implements image.GzipBackend.
+func (l *Library) Measure(ctx context.Context, id string) error {
+	s, err := l.find(ctx)
+	if direct, hasGzip := s.direct.(image.GzipBackend); hasGzip {
+		return direct.Measure(ctx, id)
+	}
+	return err
+}
+
 // lastCheck returns whether a layer was right, and whether it has been read completely at all.
 func (l *Library) lastCheck(chain string) (right, read bool) {
 	l.mu.Lock()

@@ -173,6 +173,11 @@ func tryImage(ctx context.Context, store image.Backend, configID func(context.Co
 	if err != nil {
 		return false, err
 	}
+	if compressed, hasGzip := store.(image.GzipBackend); hasGzip {
+		if err := compressed.Measure(ctx, id); err != nil {
+			return false, err
+		}
+	}
 	im, err := store.Image(ctx, id)
 	if err != nil {
 		return false, err

@@ -271,7 +271,9 @@ func (b *body) Close() error {
 func saveDocker(t testing.TB, m *made) []byte {
 	t.Helper()
 	var b bytes.Buffer
-	must(t, packDocker(&b, m.Image, m.Layers, m.body))
+	im := *m.Image
+	im.NeedsSave = true
+	must(t, packDocker(&b, &im, m.Layers, m.body))
 	return b.Bytes()
 }
 

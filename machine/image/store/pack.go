@@ -2,10 +2,10 @@ package store
 
 import (
 	"archive/tar"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"ddocker/machine/image"
@@ -36,12 +36,12 @@ func (p packer) head(name string, size int64) error {
 	return p.WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: name, Mode: 0o444, Size: size})
 }
 
-// layers writes one file for each DiffID, ordered by DiffID. That is the order of docker save
-// since engine 25, so a holder that must use docker save can send all layers from one save.
-func (p packer) layers(layers []image.Layer, name func(image.Layer) string, body func(image.Layer, io.Writer) error) error {
-	layers = slices.Clone(layers)
-	slices.SortFunc(layers, func(a, b image.Layer) int { return strings.Compare(a.DiffID, b.DiffID) })
-	for _, l := range slices.CompactFunc(layers, func(a, b image.Layer) bool { return a.DiffID == b.DiffID }) {
+// layers writes one file for each DiffID that the archive lacks.
+func (p packer) layers(im *image.Image, layers []image.Layer, name func(image.Layer) string, body func(image.Layer, io.Writer) error) error {
+	for _, l := range im.InOrder(layers) {
+		if l.File != "" || body == nil {
+			continue
+		}
 		if err := p.head(name(l), l.Size); err != nil {
 			return err
 		}
@@ -63,7 +63,7 @@ func packDocker(w io.Writer, im *image.Image, missing []image.Layer, body func(i
 	if err != nil {
 		return err
 	}
-	name := func(l image.Layer) string { return strings.TrimPrefix(l.DiffID, "sha256:") + ".tar" }
+	name := func(l image.Layer) string { return cmp.Or(l.File, strings.TrimPrefix(l.DiffID, "sha256:")+".tar") }
 	item := manifestItem{Config: hex + ".json", Layers: []string{}}
 	for _, l := range im.Layers {
 		item.Layers = append(item.Layers, name(l))
@@ -73,7 +73,7 @@ func packDocker(w io.Writer, im *image.Image, missing []image.Layer, body func(i
 		return err
 	}
 	p := packer{tar.NewWriter(w)}
-	if err := p.layers(missing, name, body); err != nil {
+	if err := p.layers(im, missing, name, body); err != nil {
 		return err
 	}
 	if err := p.put(item.Config, im.Config); err != nil {
