@@ -110,15 +110,15 @@ func (a *Images) tagFlat(w http.ResponseWriter, c *fleet.Call, found ledger.Foun
 		return nil
 	}
 
-	id, err := a.Cfg.Images.Flatten(ctx, image.Flat{ID: found.ID, Changes: changes})
-	if err != nil {
-		err = fmt.Errorf("copy image %s on host %s: %w", c.Ref, a.Cfg.Name, err)
-	} else {
-		err = a.fulfil(ctx, ledger.Claim{Name: name, Owner: a.Who(c).Name}, ledger.Image{ID: id}, nil)
-	}
-	if err != nil {
-		a.dropUnnamed(ctx, id)
-		return a.explainTaken(c, name, err)
+	var refusal error
+	err = a.Cfg.Images.Flatten(ctx, image.Flat{ID: found.ID, Changes: changes, Keep: func(ctx context.Context, id string) error {
+		refusal = a.fulfil(ctx, ledger.Claim{Name: name, Owner: a.Who(c).Name}, ledger.Image{ID: id}, nil)
+		return refusal
+	}})
+	if refusal != nil {
+		return a.explainTaken(c, name, refusal)
+	} else if err != nil {
+		return fmt.Errorf("copy image %s on host %s: %w", c.Ref, a.Cfg.Name, err)
 	}
 
 	a.follow(ctx)

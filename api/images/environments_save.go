@@ -19,8 +19,7 @@ import (
 	"ddocker/protocol"
 )
 
-// saveEnvironment makes an environment of a directory in a container, on the container's host. A commit would be simpler, but with
-// containerd's store it compresses the layer on one core, which takes several times as long.
+// saveEnvironment makes an environment of a directory in a container, on the container's host.
 func (a *Images) saveEnvironment(w http.ResponseWriter, c *fleet.Call) error {
 	t, err := a.Reach(w, c, c.Container.Target)
 	switch {

@@ -121,8 +121,8 @@ type Images interface {
 	Fetches() []protocol.Fetch
 	// Extend makes an image without a name: see [image.Mover.Extend].
 	Extend(ctx context.Context, e image.Extension) (id string, err error)
-	// Flatten makes an image without a name and without a layer of changes, and SaveFlat writes such images: see [image.Mover.Flatten].
-	Flatten(ctx context.Context, f image.Flat) (id string, err error)
+	// Flatten makes an image without a layer of changes, and SaveFlat writes such images: see [image.Mover.Flatten].
+	Flatten(ctx context.Context, f image.Flat) error
 	SaveFlat(ctx context.Context, w io.Writer, images []image.Flat) error
 	// SaveDirectory makes an image whose top layer is a directory of a container of this node. The draft needs no Size, and its
 	// Write reads the directory through the engine.

@@ -3,10 +3,14 @@ package engine
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
 )
+
+// CommitTimeout limits a commit, which writes everything that the container has changed.
+const CommitTimeout = 30 * time.Minute
 
 // Overlay is a container whose files can be read without its engine.
 type Overlay struct {
@@ -53,15 +57,19 @@ func (e *Engine) Overlay(ctx context.Context, id string) (*Overlay, error) {
 	return o, nil
 }
 
-// PauseForCommit pauses a container as docker pause does. Only [Engine.ResumeAfterCommit] ends that.
-func (e *Engine) PauseForCommit(ctx context.Context, id string) error {
+// PauseForCommit pauses a container as docker pause does, and reports false if that is paused already or does not run.
+func (e *Engine) PauseForCommit(ctx context.Context, id string) (hasPaused bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	c, err := e.docker(ctx)
 	if err != nil {
-		return err
+		return false, err
 	}
-	return c.ContainerPause(ctx, id)
+
+	if err = c.ContainerPause(ctx, id); errdefs.IsConflict(err) {
+		return false, nil
+	}
+	return err == nil, err
 }
 
 // ResumeAfterCommit returns nil if the container is not paused any more.

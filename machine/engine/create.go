@@ -42,7 +42,7 @@ func (e *Engine) Create(ctx context.Context, name, version string, body []byte, 
 // "container=web&repo=app&tag=2", and body is its JSON. Version, the results and the meaning of an
 // error are those of Create. Commit waits for up to half an hour.
 func (e *Engine) Commit(ctx context.Context, version, query string, body []byte) (status int, reply []byte, err error) {
-	return e.change(ctx, commitTimeout, version, "/commit?"+query, body)
+	return e.change(ctx, CommitTimeout, version, "/commit?"+query, body)
 }
 
 // Update changes a container's limits or its restart policy. Version, body, the results and the

@@ -25,7 +25,6 @@ const (
 	callTimeout   = 30 * time.Second // a request that only reads, or changes little
 	listTimeout   = 5 * time.Minute  // a list of all containers, of which there may be thousands
 	createTimeout = 10 * time.Minute // a create on a busy disk; see Create
-	commitTimeout = 30 * time.Minute // a commit writes everything that the container has changed
 	changeTimeout = 2 * time.Minute  // a removal waits for the container to die
 	idleTimeout   = 90 * time.Second
 	readBuffer    = 32 << 10 // bytes

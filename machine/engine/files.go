@@ -38,7 +38,7 @@ func (e *Engine) TakesLayer(ctx context.Context, id string) (bool, error) {
 // Flatten makes an image with all files of a container in one layer, and returns its ID. The image has
 // nothing of the container's configuration. Change is an instruction of a Dockerfile.
 func (e *Engine) Flatten(ctx context.Context, container, comment, change string) (id string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
+	ctx, cancel := context.WithTimeout(ctx, CommitTimeout)
 	defer cancel()
 	c, err := e.docker(ctx)
 	if err != nil {

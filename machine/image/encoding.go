@@ -31,6 +31,14 @@ type GzipBackend interface {
 	Measure(ctx context.Context, id string) error
 }
 
+// measure makes sure that no size of an image's layers is guessed.
+func (m *Mover) measure(ctx context.Context, id string) error {
+	if backend, hasGzip := m.cfg.Backend.(GzipBackend); hasGzip {
+		return backend.Measure(ctx, id)
+	}
+	return nil
+}
+
 // encodingFor chooses the encoding of plain bytes. Few are not worth the buffers.
 func encodingFor(bytes int64) encoding {
 	if bytes < windowSize {

@@ -10,6 +10,8 @@ import (
 	"slices"
 
 	"github.com/opencontainers/go-digest"
+
+	"ddocker/machine/files/tree"
 )
 
 // Flat names an image that must not keep its layer of changes.
@@ -18,20 +20,32 @@ type Flat struct {
 	Changes string            // the DiffID of that layer; an image without it stays as it is
 	Labels  map[string]string // are set, or removed if they are empty
 	Name    string            // for [Mover.SaveFlat]; it may be empty
+
+	// These are for [Mover.Flatten]: see [Extension.Prepare] and [Draft.Keep].
+	Prepare, Keep func(ctx context.Context, id string) error
 }
 
-// Flatten makes an image without a name, in which the two layers of a submitted directory are one. It has nothing of what the
-// changes have replaced. The results are those of [Mover.Extend].
-func (m *Mover) Flatten(ctx context.Context, f Flat) (id string, err error) {
+// Flatten makes an image in which the two layers of a submitted directory are one. It has nothing of what the changes have
+// replaced. If the agent dies before Keep has succeeded, the next one removes the image.
+func (m *Mover) Flatten(ctx context.Context, f Flat) error {
 	im, body, err := m.flatten(ctx, f)
+	if err == nil {
+		err = f.Prepare(ctx, im.ID)
+	}
 	if err != nil {
-		return "", err
+		return err
 	}
 	missing, err := m.cfg.Backend.Missing(ctx, im)
 	if err != nil {
-		return "", err
+		return err
 	}
-	return m.loadMade(ctx, im, missing, f.ID, body)
+
+	flight, err := m.beginMaking(im.ID)
+	if err != nil {
+		return err
+	}
+	_, err = m.loadMade(ctx, im, missing, f.ID, body)
+	return m.endMaking(ctx, flight, err, f.Keep)
 }
 
 // flatten returns the image of Flatten, and what writes its layers.
@@ -47,12 +61,13 @@ func (m *Mover) flatten(ctx context.Context, f Flat) (*Image, func(Layer, io.Wri
 	}
 
 	// An archive has the size of a file ahead of its content, so the layers are merged twice.
-	sum, size := digest.SHA256.Digester(), new(byteCount)
+	sum := digest.SHA256.Digester()
 	writeMerged := func(w io.Writer) error { return merge(w, was.Layers[at-1], was.Layers[at], open) }
-	if err := writeMerged(io.MultiWriter(sum.Hash(), size)); err != nil {
+	size, err := tree.CountBytes(func(counter io.Writer) error { return writeMerged(io.MultiWriter(sum.Hash(), counter)) })
+	if err != nil {
 		return nil, nil, err
 	}
-	merged := Layer{DiffID: sum.Digest().String(), Size: int64(*size)}
+	merged := Layer{DiffID: sum.Digest().String(), Size: size}
 
 	top, err := decodeConfig(was)
 	if err != nil {
@@ -77,15 +92,6 @@ func (m *Mover) flatten(ctx context.Context, f Flat) (*Image, func(Layer, io.Wri
 		}
 		return open.copy(l, w)
 	}, err
-}
-
-// byteCount counts what is written to it.
-type byteCount int64
-
-// Write implements io.Writer.
-func (c *byteCount) Write(data []byte) (int, error) {
-	*c += byteCount(len(data))
-	return len(data), nil
 }
 
 // SaveFlat writes the images of [Mover.Flatten] as docker save does before engine 25, without loading them. The list of contents
@@ -115,6 +121,9 @@ func (m *Mover) SaveFlat(ctx context.Context, w io.Writer, images []Flat) error 
 	}
 	var list []item
 	for _, f := range images {
+		if err := m.measure(ctx, f.ID); err != nil {
+			return err
+		}
 		im, body, err := m.flatten(ctx, f)
 		if err != nil {
 			return err

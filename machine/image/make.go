@@ -13,6 +13,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"ddocker/internal/crash"
+	"ddocker/internal/durable"
 	"ddocker/machine/disk"
 	"ddocker/machine/files/tree"
 )
@@ -68,8 +69,10 @@ func (m *Mover) Make(ctx context.Context, d Draft) (id string, err error) {
 	if k.flight == nil {
 		return "", err
 	}
-	defer m.land(k.flight)
-	return k.image.ID, k.finish(ctx, err)
+	if err == nil {
+		err = m.check(ctx, k.image)
+	}
+	return k.image.ID, m.endMaking(ctx, k.flight, err, d.Keep)
 }
 
 // maker is one call of Make.
@@ -87,7 +90,7 @@ type maker struct {
 
 // loadDirectly puts the layers into containerd's store, and gives the engine the rest.
 func (k *maker) loadDirectly(ctx context.Context, direct *directLoad) error {
-	if err := direct.addAll(ctx, k.base, k.missing, k.copyFromBase(ctx)); err != nil {
+	if err := direct.addAll(ctx, k.base, k.missing, k.openerOf(ctx, k.base).copy); err != nil {
 		return err
 	}
 	if err := direct.add(ctx, k.base.parentOf(k.top), k.writeTop); err != nil {
@@ -110,11 +113,7 @@ func (k *maker) pack(ctx context.Context, w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	return k.packRest(ctx, w, k.copyFromBase(ctx))
-}
-
-func (k *maker) copyFromBase(ctx context.Context) func(Layer, io.Writer) error {
-	return func(l Layer, w io.Writer) error { return k.copyLayer(ctx, w, k.base.ID, l) }
+	return k.packRest(ctx, w, k.openerOf(ctx, k.base).copy)
 }
 
 // packRest writes what makes an image of the new layer, after it has recorded the load.
@@ -130,14 +129,9 @@ func (k *maker) packRest(ctx context.Context, w io.Writer, body func(Layer, io.W
 	copy(k.image.Layers, k.base.Layers)
 	k.image.Layers[len(k.image.Layers)-1] = k.top
 
-	if k.flight = k.occupy(k.image.ID); k.flight == nil {
-		return fmt.Errorf("image %s is being loaded already, or the agent is stopping", short(k.image.ID))
+	if k.flight, err = k.beginMaking(k.image.ID); err != nil {
+		return err
 	}
-	if err := k.journal.write(record{ID: k.image.ID, Loading: true, Used: time.Now()}); err != nil {
-		return fmt.Errorf("record the load of image %s: %w", short(k.image.ID), err)
-	}
-	k.cfg.Crash.At(crash.ImageNoted)
-
 	return k.cfg.Backend.Pack(ctx, w, k.image, append(k.missing, k.top), body)
 }
 
@@ -160,22 +154,36 @@ func (k *maker) writeTop(w io.Writer) (diffID string, err error) {
 	return k.top.DiffID, err
 }
 
-// finish keeps the image, or removes it after an error.
-func (k *maker) finish(ctx context.Context, err error) error {
-	if err == nil {
-		err = k.check(ctx, k.image)
-	}
-	if err == nil {
-		k.cfg.Crash.At(crash.ImageLoaded)
-		err = k.draft.Keep(ctx, k.image.ID)
-	}
-	if err == nil {
-		// The image was made here, so it is no copy.
-		return k.journal.forget(k.image.ID)
+// beginMaking records the load of an image that is made on this host. Unless it fails, the caller must call endMaking.
+func (m *Mover) beginMaking(id string) (*flight, error) {
+	f := m.occupy(id)
+	if f == nil {
+		return nil, fmt.Errorf("image %s is being loaded already, or the agent is stopping: try again", short(id))
 	}
 
-	if left := k.scrap(ctx, k.image.ID, true); left != nil {
-		k.cfg.Logger.Warn("cannot clean up after a failed image load; will retry", "image", k.image.ID, "err", left)
+	if err := m.journal.write(record{ID: id, Loading: true, Used: time.Now()}); err != nil {
+		m.land(f)
+		return nil, fmt.Errorf("record the load of image %s: %w", short(id), err)
+	}
+	m.cfg.Crash.At(crash.ImageNoted)
+	return f, nil
+}
+
+// endMaking keeps the image, or removes it if its load has ended with an error.
+func (m *Mover) endMaking(ctx context.Context, f *flight, err error, keep func(ctx context.Context, id string) error) error {
+	defer m.land(f)
+
+	if err == nil {
+		m.cfg.Crash.At(crash.ImageLoaded)
+		err = keep(ctx, f.id)
+	}
+	if err == nil {
+		// The image is no copy. If its record came back after a power failure, one without a name would be removed.
+		return errors.Join(m.journal.forget(f.id), durable.Sync(m.cfg.Dir))
+	}
+
+	if left := m.scrap(ctx, f.id, true); left != nil {
+		m.cfg.Logger.Warn("cannot clean up after a failed image load; will retry", "image", f.id, "err", left)
 	}
 	return err
 }

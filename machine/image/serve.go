@@ -64,8 +64,8 @@ func (m *Mover) lookUp(w http.ResponseWriter, r *http.Request) (*Image, error) {
 		return nil, fmt.Errorf("%w %.80q", ErrNotFound, id)
 	}
 	return patiently(w, r, func(ctx context.Context) (*Image, error) {
-		if backend, hasGzip := m.cfg.Backend.(GzipBackend); hasGzip && r.URL.Query().Has("measure") {
-			if err := backend.Measure(ctx, id); err != nil {
+		if r.URL.Query().Has("measure") {
+			if err := m.measure(ctx, id); err != nil {
 				return nil, err
 			}
 		}

@@ -22,8 +22,9 @@ func (n *Images) Extend(ctx context.Context, e image.Extension) (id string, err 
 }
 
 // Flatten makes an image without a layer of changes: see [image.Mover.Flatten].
-func (n *Images) Flatten(ctx context.Context, f image.Flat) (id string, err error) {
+func (n *Images) Flatten(ctx context.Context, f image.Flat) error {
 	n.Cfg.Images.Used(f.ID)
+	f.Prepare = n.settleRemoval
 	return n.Cfg.Images.Flatten(ctx, f)
 }
 

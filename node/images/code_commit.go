@@ -2,6 +2,7 @@ package images
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"maps"
 	"net/url"
@@ -30,19 +31,17 @@ func (n *Images) makeFlatImage(made *engine.Origin, plan commitPlan, version str
 		return n.failCommit(err)
 	}
 	var id string
+	flat.Keep = func(ctx context.Context, flatID string) (err error) {
+		id, err = n.tagCommit(ctx, flatID, query)
+		return err
+	}
 	if flat.ID, err = n.Cfg.Library.ConfigID(n.Life, draft.ID); err == nil {
-		id, err = n.Flatten(n.Life, flat)
+		err = n.Flatten(n.Life, flat)
 	}
 	if _, kept := n.Cfg.Engine.RemoveImage(n.Life, draft.ID, true); kept != nil && !engine.IsNotFound(kept) {
 		n.Log.Warn("draft of an image not removed yet", "image", ledger.Short(draft.ID), "err", kept)
 	}
 
-	if err == nil {
-		id, err = n.Cfg.Library.EngineID(n.Life, id)
-	}
-	if err == nil && query.Has("repo") {
-		err = n.Cfg.Engine.TagImage(n.Life, id, query.Get("repo")+":"+query.Get("tag"))
-	}
 	if err != nil {
 		return n.failCommit(err)
 	}

@@ -34,7 +34,9 @@ func (n *Images) tryDirectCommit(made *engine.Origin, query url.Values, body []b
 		return "", false
 	}
 
-	id, err := n.commitDirectly(n.Life, made, query, body)
+	ctx, cancel := context.WithTimeout(n.Life, engine.CommitTimeout)
+	defer cancel()
+	id, err := n.commitDirectly(ctx, made, query, body)
 	_, isOutOfReach := errors.AsType[*engine.OutOfReachError](err)
 	if err != nil && !isOutOfReach && !errors.Is(err, errLeftToEngine) {
 		n.Log.Info("a commit is left to the engine, which is slower", "container", made.Name, "why", err)
@@ -67,19 +69,19 @@ func (n *Images) commitDirectly(ctx context.Context, made *engine.Origin, query 
 		return "", err
 	}
 	base, err := n.Cfg.Library.ConfigID(ctx, o.Manifest)
+	if err == nil {
+		_, err = n.Cfg.Library.Image(ctx, base) // the first time can take long, so it comes before the pause
+	}
 	if err != nil {
 		return "", err
 	}
 
-	resume := func() {}
-	if o.IsWriting && wantsPause(query) {
-		resume = func() { n.resume(container) }
+	defer n.resume(container)
+	if wantsPause(query) {
 		if err := n.pause(ctx, container); err != nil {
-			resume()
 			return "", err
 		}
 	}
-	defer resume()
 
 	draft, err := n.draftChanges(ctx, container, o, nil)
 	if err != nil {
@@ -88,21 +90,16 @@ func (n *Images) commitDirectly(ctx context.Context, made *engine.Origin, query 
 	write := draft.Write
 	draft.Base = base
 	draft.Write = func(w io.Writer) error {
-		defer resume()
+		defer n.resume(container)
 		return write(w)
 	}
 	draft.Configure = func(base *image.Image, diffID string) ([]byte, error) {
 		return config.On(base.Config, diffID, time.Now())
 	}
 	draft.Keep = func(ctx context.Context, id string) error {
-		own, err := n.Cfg.Library.EngineID(ctx, id)
-		name := ""
-		if err == nil && query.Has("repo") {
-			name = query.Get("repo") + ":" + query.Get("tag")
-			err = n.Cfg.Engine.TagImage(ctx, own, name)
-		}
+		own, err := n.tagCommit(ctx, id, query)
 		if err == nil {
-			n.Cfg.Archive.TellCommit(container, made, map[string]string{"comment": asked.Comment, "imageID": own, "imageRef": name})
+			n.Cfg.Archive.TellCommit(container, made, map[string]string{"comment": asked.Comment, "imageID": own, "imageRef": committedName(query)})
 		}
 		return err
 	}

@@ -20,11 +20,22 @@ func (n *Images) pauseNote(container string) string {
 	return filepath.Join(n.Cfg.CommitDir, container+pausedSuffix)
 }
 
+// pause pauses a container if it runs. The caller must call resume, also after an error.
 func (n *Images) pause(ctx context.Context, container string) error {
+	o, err := n.Cfg.Engine.Overlay(ctx, container)
+	if err != nil || !o.IsWriting {
+		return err
+	}
 	if err := os.WriteFile(n.pauseNote(container), nil, 0o600); err != nil {
 		return err
 	}
-	return n.Cfg.Engine.PauseForCommit(ctx, container)
+
+	// If it has ended or its user has paused it meanwhile, there is nothing to resume.
+	isOurs, err := n.Cfg.Engine.PauseForCommit(ctx, container)
+	if err == nil && !isOurs {
+		return os.Remove(n.pauseNote(container))
+	}
+	return err
 }
 
 // resume ends a pause that has a note. It works also while the agent stops.

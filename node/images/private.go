@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"maps"
 	"net/url"
+	"slices"
 
 	"github.com/opencontainers/go-digest"
 
@@ -47,8 +48,30 @@ func (n *Images) prepareCommit(query url.Values, body []byte, filesOnly bool) (*
 	if err != nil && ledger.RefusalIn(err) == nil {
 		err = &ledger.Refusal{Code: ledger.Invalid, Message: "read the request to commit: " + err.Error()}
 	}
-	plan.changes = from.Labels[image.LabelChanges]
+	if changes := from.Labels[image.LabelChanges]; changes != "" && err == nil {
+		var layers []string
+		if _, layers, _, err = n.Cfg.Engine.ImageLayers(n.Life, made.Image); slices.Contains(layers, changes) {
+			plan.changes = changes
+		}
+	}
 	return made, plan, err
+}
+
+// committedName returns the name in the query of a commit, or "".
+func committedName(query url.Values) string {
+	if !query.Has("repo") {
+		return ""
+	}
+	return query.Get("repo") + ":" + query.Get("tag")
+}
+
+// tagCommit gives an image the name that the query of a commit asks for, if any. It returns the engine's ID for the cluster's.
+func (n *Images) tagCommit(ctx context.Context, id string, query url.Values) (own string, err error) {
+	own, err = n.Cfg.Library.EngineID(ctx, id)
+	if name := committedName(query); err == nil && name != "" {
+		err = n.Cfg.Engine.TagImage(ctx, own, name)
+	}
+	return own, err
 }
 
 // makeImage carries out a plan. Its results are those of [engine.Engine.Commit]. Files is the image's
@@ -91,8 +114,8 @@ func (n *Images) makeImage(made *engine.Origin, plan commitPlan, version string,
 	if _, kept := n.Cfg.Engine.RemoveImage(n.Life, draft.ID, true); kept != nil && !engine.IsNotFound(kept) {
 		n.Log.Warn("draft of an image not removed yet", "image", ledger.Short(draft.ID), "err", kept)
 	}
-	if err == nil && query.Has("repo") {
-		err = n.Cfg.Engine.TagImage(n.Life, id, query.Get("repo")+":"+query.Get("tag"))
+	if err == nil {
+		_, err = n.tagCommit(n.Life, id, query)
 	}
 	if err != nil {
 		return n.failCommit(err)
