@@ -97,7 +97,7 @@ func (a *ages) editedSubmit(ctx context.Context) error {
 
 	a.divide("an edited submit of 1 MB until it runs, aged ÷ new", aged, fresh, maxAging)
 	if withPlain {
-		a.limited(a.title("that submit, aged, over a plain create and start"), aged.median()-plain.median(), "%.0f ms", 500, fmt.Sprintf("%s − %s", aged, plain))
+		a.limited(a.title("that submit, aged, over a plain create and start"), aged.median()-plain.median(), "%.0f ms", 400, fmt.Sprintf("%s − %s", aged, plain))
 	}
 	return nil
 }
