@@ -89,6 +89,7 @@ func addDocker(a *command.App, root *cobra.Command) {
 				container.ExtendUpdate(a, c)
 				job.ExtendLogs(a, c)
 				image.ExtendBuild(a, docker, c)
+				image.ExtendSave(c)
 			})
 			addGroup(root, group.title, c)
 		}

@@ -52,6 +52,9 @@ func (n *Images) commit(c ledger.Image, version, query string, body []byte) (sta
 	// A crash before this leaves a claim without a tag: see openClaims.
 	n.Cfg.Crash.At(crash.CommitBegun)
 	status, reply, err = n.makeImage(made, plan, version, nameIn(asked, c), "")
+	if err == nil && status >= host.StatusFailed && engine.LacksSpace(string(reply)) {
+		status, reply, err = n.failCommit(errors.New(`its disk is too full for the image: see "ddocker system df --by item", or "ddocker move" the container`))
+	}
 	switch {
 	case err != nil:
 		n.doubt(c.Claim)
