@@ -17,11 +17,13 @@ import (
 const gitPatience = 10 * time.Second
 
 var (
-	link = regexp.MustCompile(`[a-z+]+://[^\s"';]+`)
+	link = regexp.MustCompile(`[a-z+]+://[^\s"';]*[^\s"';\]]`)
 	// gitLink matches a repository that is not in the image, and the name that follows it.
 	gitLink  = regexp.MustCompile(`^(?:git\+)?((?:https?|git)://[^/]+/[^@#]*)(?:@([^#]+))?`)
 	commitID = regexp.MustCompile(`^[\da-f]{7,64}$`)
 	namesGit = regexp.MustCompile(`(?m)- (.*::)?git($|[ =<>])`)
+	// withExtras matches a package's name and its extras.
+	withExtras = regexp.MustCompile(`([\w.-]+) *(\[[\w., -]*\])`)
 	// listedCommit matches the start of a line of "git ls-remote".
 	listedCommit = regexp.MustCompile(`(?m)^[\da-f]{40,64}\b`)
 )
@@ -30,21 +32,64 @@ var (
 type Branch struct {
 	URL  string // may have placeholders and a password
 	Name string // empty for the default branch
+
+	// IsNeeded is false if only the installation shows whether a package comes from it.
+	IsNeeded bool
 }
 
-// ListBranches returns the branches from which packages come. A lock of uv has commits.
+// listNeeds returns pip's lines, the projects' dependencies, and those of the extras that any of these choose.
+func (s *Spec) listNeeds() (needs []string) {
+	pending, extras := strings.Split(s.Files[requirementsFile], "\n"), map[[2]string][]string{}
+	for _, p := range s.Projects {
+		pending = append(pending, withExtras.FindAllString(p.mayNeed, -1)...)
+		if p.Table == nil {
+			continue
+		}
+
+		pending = slices.Concat(pending, p.Table.Dependencies, []string{p.Table.Name + "[" + strings.Join(p.Extras, ",") + "]"})
+		for extra, lines := range p.Table.Extras {
+			extras[[2]string{normalize(p.Table.Name), normalize(extra)}] = lines
+		}
+	}
+
+	for ; len(pending) > 0; pending = pending[1:] {
+		needs = append(needs, pending[0])
+		if found := withExtras.FindStringSubmatch(pending[0]); found != nil {
+			for _, extra := range splitExtras(found[2]) {
+				key := [2]string{normalize(found[1]), normalize(extra)}
+				pending = append(pending, extras[key]...)
+				delete(extras, key)
+			}
+		}
+	}
+	return needs
+}
+
+// listLinks returns the URLs from which packages may come, sorted.
+func (s *Spec) listLinks() []string {
+	texts := append(s.listNeeds(), s.Files[constraintsFile])
+	for _, p := range s.Projects {
+		texts = append(texts, p.mayNeed)
+	}
+	return slices.Compact(slices.Sorted(slices.Values(link.FindAllString(strings.Join(texts, "\n"), -1))))
+}
+
+// listSureLinks returns those URLs that no marker and no backend can rule out.
+func (s *Spec) listSureLinks() []string {
+	needs := slices.DeleteFunc(s.listNeeds(), func(line string) bool { return strings.Contains(line, ";") })
+	return link.FindAllString(strings.Join(needs, "\n"), -1)
+}
+
+// ListBranches returns the branches from which packages may come. A lock of uv has commits.
 func (s *Spec) ListBranches() (branches []Branch) {
 	if s.Installer == UV {
 		return nil
 	}
 
-	links := link.FindAllString(s.Files[requirementsFile]+s.Files[constraintsFile], -1)
-	for _, p := range s.Projects {
-		links = append(links, p.links...)
-	}
-	for _, text := range slices.Compact(slices.Sorted(slices.Values(links))) {
+	sure := s.listSureLinks()
+	for _, text := range s.listLinks() {
 		if found := gitLink.FindStringSubmatch(text); found != nil && strings.HasPrefix(text, "git") && !commitID.MatchString(found[2]) {
-			branches = append(branches, Branch{found[1], found[2]})
+			branches = append(branches, Branch{URL: found[1], Name: found[2], IsNeeded: slices.Contains(sure, text)})
 		}
 	}
 	return branches
@@ -56,7 +101,8 @@ func (s *Spec) InstallsGit() bool { return namesGit.MatchString(s.Files["environ
 // Fill returns the branch with the values of its placeholders.
 func (b Branch) Fill(lookUp func(name string) string) Branch {
 	fill := func(text string) string { return lookUp(text[2 : len(text)-1]) }
-	return Branch{placeholder.ReplaceAllStringFunc(b.URL, fill), placeholder.ReplaceAllStringFunc(b.Name, fill)}
+	b.URL, b.Name = placeholder.ReplaceAllStringFunc(b.URL, fill), placeholder.ReplaceAllStringFunc(b.Name, fill)
+	return b
 }
 
 // String leaves out the password.

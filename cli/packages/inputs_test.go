@@ -136,10 +136,11 @@ func TestChainsOfUpdatesAreBounded(t *testing.T) {
 }
 
 func TestVariablesDecideOnlyIfABuildCanReadThem(t *testing.T) {
-	spec := mustRead(t, "r.txt", map[string]string{"r.txt": "a==${RELEASE}"})
+	spec := mustRead(t, "r.txt", map[string]string{"r.txt": "a\n-c c.txt", "c.txt": "a==${RELEASE}"})
 	env := strings.Fields("FORCE_CUDA=0 FORCE_CUDA=1 TORCH_CUDA_ARCH_LIST=9.0 CMAKE_ARGS=-DA MAX_JOBS=4 GIT_LFS_SKIP_SMUDGE=1 RELEASE=1 " +
-		"LR=0.1 WITH_OPS=1 PIP_TOKEN=t https_proxy=p PYTHONPATH=/a CUDA_VISIBLE_DEVICES=0")
-	v := spec.SortVariables(env, []string{"PIP_TOKEN"})
+		"LR=0.1 WITH_OPS=1 PIP_TOKEN=t https_proxy=p PYTHONPATH=/a CUDA_VISIBLE_DEVICES=0 " +
+		"REQUESTS_CA_BUNDLE=/certs/lab.pem NETRC=/workspace/netrc SDK=/certs2")
+	v := spec.SortVariables(env, []string{"PIP_TOKEN"}, []string{"/certs/"})
 
 	const always = "CMAKE_ARGS=-DA FORCE_CUDA=1 GIT_LFS_SKIP_SMUDGE=1 MAX_JOBS=4 RELEASE=1 TORCH_CUDA_ARCH_LIST=9.0"
 	for reads, want := range map[string]string{"": always, "WITH_OPS PIP_TOKEN PYTHONPATH": always + " WITH_OPS=1"} {
@@ -147,7 +148,7 @@ func TestVariablesDecideOnlyIfABuildCanReadThem(t *testing.T) {
 			t.Errorf("with builds that read %q: %s", reads, got)
 		}
 	}
-	if len(v.Others) != 2 || len(v.Access) != 2 {
+	if strings.Join(v.Others, " ") != "SDK=/certs2 WITH_OPS=1 LR=0.1" || len(v.Access) != 2 {
 		t.Errorf("%+v", v)
 	}
 }
@@ -168,6 +169,27 @@ func TestBranchesAreTheNamesThatCanMove(t *testing.T) {
 	}
 }
 
+func TestOnlyLinksThatAreInstalledAreNeeded(t *testing.T) {
+	const table = "[project]\nname = 'study'\nversion = '1'\ndependencies = ['a @ git+https://x/a', 'w @ git+https://x/w ; os_name == \"nt\"']\n" +
+		"[project.optional-dependencies]\nall = ['Study[all, B]']\nb = ['b @ git+https://x/b']\nc = ['c @ git+https://x/c']"
+	for _, c := range []struct{ lines, file, text, want string }{
+		{"-e .", "pyproject.toml", table, "a w?"},
+		{"-e .[all]", "pyproject.toml", table, "a b w?"},
+		{"-e .\nstudy[c]", "pyproject.toml", table, "a c w?"},
+		{"-e .", "pyproject.toml", table + "\n[tool.setuptools]\nlicense-files = ['requirements.txt']", "a w?"},
+		{"-e .", "setup.py", "setup(extras_require={'b': ['b @ git+https://x/b']})", "b?"},
+		{"-e .", "setup.py", "setup(install_requires=read('requirements'))", "docs?"},
+	} {
+		var got []string
+		for _, b := range readSent(t, "r.txt", map[string]string{"r.txt": c.lines, c.file: c.text, "docs/requirements.txt": "git+https://x/docs"}).ListBranches() {
+			got = append(got, strings.TrimPrefix(b.URL, "https://x/")+map[bool]string{false: "?"}[b.IsNeeded])
+		}
+		if strings.Join(got, " ") != c.want {
+			t.Errorf("%q with %q: %q", c.lines, c.text, got)
+		}
+	}
+}
+
 func TestALockTakesExtrasAndGroups(t *testing.T) {
 	root := writeProject(t, map[string]string{
 		"pyproject.toml": ownProject + "[dependency-groups]\nlint = []", "uv.lock": "version = 1\n[[package]]\nname = 'numpy'",
@@ -183,6 +205,9 @@ func TestALockTakesExtrasAndGroups(t *testing.T) {
 	chosen, err := read("[lint, Plots]")
 	if err != nil || !strings.HasSuffix(strings.Join(chosen.Command("img", false), " "), "uv --extra=plots --group=lint") || chosen.Key(nil) == plain.Key(nil) {
 		t.Error(chosen, err)
+	}
+	if _, isUpdate := plain.Outline(nil).CountChanges(chosen.Outline(nil)); isUpdate {
+		t.Error("other extras, which may choose another index, are an update")
 	}
 	if _, err := read("[train]"); err == nil || !strings.Contains(err.Error(), "it has all, plots, lint") {
 		t.Error(err)

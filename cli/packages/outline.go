@@ -69,12 +69,14 @@ func (s *Spec) Outline(more []string) Outline {
 
 	// Each update installs the projects again.
 	for _, p := range s.Projects {
-		fixed = slices.Concat(fixed, []string{p.Dir, p.Marker}, slices.Sorted(slices.Values(p.links)))
+		fixed = append(fixed, p.Dir, p.Marker)
 		if p.Table != nil {
 			fixed = append(fixed, p.Table.Name)
 		}
 	}
-	return Outline{Fixed: digestOf([]any{format, s.Installer, s.Variables, fixed, more}), Lines: maps.Clone(s.outline.Lines)}
+
+	// An extra of uv can choose another index for the same version.
+	return Outline{Fixed: digestOf([]any{format, s.Installer, s.Variables, s.arguments, fixed, s.listLinks(), more}), Lines: maps.Clone(s.outline.Lines)}
 }
 
 // CountChanges returns in how many lines the next outline differs, and whether an update can make that change.

@@ -30,7 +30,7 @@ const (
 	LayerDir = WorkDir + "/layer"
 
 	// format is raised when the scripts make another environment of the same spec.
-	format = "2"
+	format = "3"
 	// maxFileSize bounds each file that is read, in bytes.
 	maxFileSize = 32 << 20
 	// useDockerfile ends the refusal of what only a Dockerfile can install.

@@ -279,9 +279,9 @@ func isInImage(name string) bool {
 // placeholder matches a variable that pip fills in.
 var placeholder = regexp.MustCompile(`\$\{([A-Z0-9_]+)\}`)
 
-// ListPlaceholders returns the names of the variables that the requirements need, each once.
+// ListPlaceholders returns the names of the variables that the requirements and constraints need, each once.
 func (s *Spec) ListPlaceholders() (names []string) {
-	for _, found := range placeholder.FindAllStringSubmatch(s.Files[requirementsFile], -1) {
+	for _, found := range placeholder.FindAllStringSubmatch(s.Files[requirementsFile]+s.Files[constraintsFile], -1) {
 		names = append(names, found[1])
 	}
 	return slices.Compact(slices.Sorted(slices.Values(names)))

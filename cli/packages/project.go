@@ -3,7 +3,6 @@ package packages
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -31,7 +30,7 @@ type Project struct {
 
 	backend string   // its tables in pyproject.toml, as text
 	sent    []string // its files, below the root
-	links   []string // the URLs in its dependencies
+	mayNeed string   // the text from which its backend may take dependencies
 }
 
 // IsInstalled reports whether the environment makes Python prefer the project to any other copy.
@@ -148,8 +147,6 @@ func (r *reader) addProject(dir string) (*Project, error) {
 			table.Version = cmp.Or(table.Version, "0")
 		}
 		project.IsBuilt = project.IsBuilt || len(table.Dynamic) > 0 || !plainVersion.MatchString(table.Version)
-		needs := slices.Concat(slices.AppendSeq([][]string{table.Dependencies}, maps.Values(table.Extras))...)
-		project.links = link.FindAllString(strings.Join(needs, "\n"), -1)
 	} else if p.Build != nil {
 		project.IsBuilt = true
 	}

@@ -80,7 +80,8 @@ func (p *Project) readInputs(ctx context.Context, root string, readFile ReadFunc
 		addPrograms(func(below string) bool { return below == strings.ReplaceAll(found[1], ".", "/")+".py" })
 	}
 
-	isNamed, isCompiled := map[string]bool{}, compiles.MatchString(text)
+	// A build can compose the names of its lists, as in f"requirements/{extra}.txt".
+	isNamed, isCompiled, readsRequirements := map[string]bool{}, compiles.MatchString(text), strings.Contains(text, "requirements")
 	for _, name := range word.FindAllString(text, -1) {
 		isNamed[name] = true
 		if module := strings.TrimSuffix(name, path.Ext(name)); module != name { // as in "attr: pkg.meta.VERSION"
@@ -94,7 +95,7 @@ func (p *Project) readInputs(ctx context.Context, root string, readFile ReadFunc
 		switch {
 		case isList, isProgram, isCompiled && nativeFile.MatchString(name):
 			inputs[name] = read(name)
-			if isList {
+			if isList && (isNamed[base] || readsRequirements) {
 				text += "\n" + inputs[name]
 			}
 		case isNear && inputs[name] == "" && (versionFile.MatchString(base) || isNamed["attr "+base]):
@@ -107,7 +108,11 @@ func (p *Project) readInputs(ctx context.Context, root string, readFile ReadFunc
 	if asksGit.MatchString(text) {
 		p.TaggedVersion = findTaggedVersion(ctx, filepath.Join(root, p.Dir))
 	}
-	p.Inputs, p.links = digestOf(inputs), append(p.links, link.FindAllString(comment.ReplaceAllString(text, ""), -1)...)
+
+	p.Inputs, p.mayNeed = digestOf(inputs), p.backend
+	if p.Table == nil || slices.ContainsFunc(p.Table.Dynamic, func(field string) bool { return strings.HasSuffix(field, "dependencies") }) {
+		p.mayNeed = comment.ReplaceAllString(text, "")
+	}
 	return err
 }
 
@@ -131,7 +136,7 @@ func findTaggedVersion(ctx context.Context, dir string) string {
 func (s *Spec) Pack(to io.Writer) error {
 	files := maps.Clone(s.Files)
 	projects, _ := json.Marshal(s.Projects) // cannot fail: it has only strings
-	files["projects.json"] = string(projects)
+	files["projects.json"], files["needed.txt"] = string(projects), strings.Join(s.listSureLinks(), "\n")
 	names, _ := fs.Glob(scripts, "scripts/*") // the pattern is valid, and embedded files can be read
 	for _, name := range names {
 		text, _ := scripts.ReadFile(name) // likewise

@@ -1,9 +1,12 @@
 package packages
 
 import (
+	"path"
 	"regexp"
 	"slices"
 	"strings"
+
+	"ddocker/protocol"
 )
 
 // The installer gets all of a container's variables but those that describe the container. Which of them decide the environment
@@ -25,11 +28,11 @@ type Variables struct {
 	Settings, Others, Access []string
 }
 
-// SortVariables takes the variables of the user's container, and the names of its secrets.
-func (s *Spec) SortVariables(env, secrets []string) (v Variables) {
+// SortVariables takes the variables of the user's container, the names of its secrets, and the targets of its mounts.
+func (s *Spec) SortVariables(env, secrets, mounted []string) (v Variables) {
 	placeholders, isSeen := s.ListPlaceholders(), map[string]bool{}
 	for _, variable := range slices.Backward(slices.Concat(s.Variables, env)) {
-		name, _, hasValue := strings.Cut(variable, "=")
+		name, value, hasValue := strings.Cut(variable, "=")
 		switch {
 		case isSeen[name], !hasValue:
 		case slices.Contains(secrets, name), proxy.MatchString(name):
@@ -37,12 +40,20 @@ func (s *Spec) SortVariables(env, secrets []string) (v Variables) {
 		case ofContainer.MatchString(name):
 		case ofTools.MatchString(name), slices.Contains(placeholders, name):
 			v.Settings = append(v.Settings, variable)
+		case s.isOnlyInJob(value, mounted):
 		default:
 			v.Others = append(v.Others, variable)
 		}
 		isSeen[name] = true
 	}
 	return v
+}
+
+// isOnlyInJob reports whether a value is a path that the installer lacks. Of the code, it has only the projects that are built.
+func (s *Spec) isOnlyInJob(value string, mounted []string) bool {
+	isBelow := func(dir string) bool { return strings.HasPrefix(path.Clean(value)+"/", path.Clean(dir)+"/") }
+	isBuilt := slices.ContainsFunc(s.Projects, func(p *Project) bool { return p.IsBuilt && isBelow(path.Join(protocol.CodeDir, p.Dir)) })
+	return slices.ContainsFunc(mounted, isBelow) || isBelow(protocol.CodeDir) && !isBuilt
 }
 
 // ListDeciding returns the variables that decide an environment with these [Facts.Reads], sorted.

@@ -66,7 +66,7 @@ func TestEnvironments(t *testing.T) {
 
 	for name, test := range map[string]func(project){
 		"builds": checkBuilds, "extensions": checkExtensions, "refusals": checkRefusals, "branches": checkBranches, "drivers": checkDrivers,
-		"rules": checkUpdateRules,
+		"rules": checkUpdateRules, "fit": checkFit, "strays": checkStrays,
 	} {
 		t.Run(name, func(t *testing.T) { test(w.newProject(t)) })
 	}
@@ -350,12 +350,42 @@ setuptools.setup(name="fast", version="1", packages=["fast"], ext_modules=[setup
 	p.want(run, "Saved(?s:.*)second <class")
 }
 
+// checkFit has a build that imports lib, of which the image has 1.0, and notes its version in an extension.
+func checkFit(p project) {
+	const setup = `import lib, setuptools
+open("fast/_c.so", "w").write("PyInit beside " + lib.__version__)
+setuptools.setup(name="fast", version="1", packages=["fast"], install_requires=[%s])`
+	const show = ` python -c 'import importlib.util as u; print(open(u.find_spec("fast._c").origin).read())'`
+	p.write("fast/__init__.py", "")
+
+	// The image lacks lib, the project's dependency replaces it, and an update does.
+	for _, c := range []struct{ image, line, needs, want string }{
+		{"python:3", "lib==1.0", "", "beside 1.0"},
+		{"full:1", "", "'lib>=2'", "beside 2.0"},
+		{"python:3", "lib==2.0", "", "installed lib-2.0(?s:.*)beside 2.0"},
+	} {
+		p.write("requirements.txt", "-e .\nballast\nsetuptools\n"+c.line, "setup.py", fmt.Sprintf(setup, c.needs))
+		p.want(p.submit("requirements.txt")+c.image+show, c.want)
+	}
+}
+
+// checkStrays has modules with the names of other packages, and an extra that is not installed.
+func checkStrays(p project) {
+	const table = "[project]\nname = 'study'\nversion = '1'\n[project.optional-dependencies]\nmore = ['x @ git+%s/none']\n"
+	p.write("requirements.txt", "-e .\ngamma", "src/study/__init__.py", "", "src/lib/__init__.py", "", "src/gamma.py", "")
+	for _, settings := range []string{"", "[tool.setuptools.packages.find]\nwhere = ['src']"} {
+		p.write("pyproject.toml", fmt.Sprintf(table, p.url)+settings)
+		p.want(p.submit("requirements.txt")+"full:1 python -c 'import study, lib, gamma; print(lib.__file__, gamma.__file__)'", "/usr/\\S+ /opt/env/")
+	}
+	p.want(p.submit("requirements.txt")+"python:3 true", "Saved")
+}
+
 func checkRefusals(p project) {
 	run := "! " + p.submit("requirements.txt") + "python:3 true"
 	p.write("requirements.txt", "-e .\nstrict", "src/lib/__init__.py", "", "pyproject.toml", "[project]\nname = 'lib'\nversion = '1.5'")
 	p.want(run, "conflicting dependencies")
 
-	p.write("requirements.txt", "-e .\naddon", "pyproject.toml", "[project]\nname = 'renamed'\nversion = '1.5'")
+	p.write("requirements.txt", "-e .\naddon", "lib/__init__.py", "", "pyproject.toml", "[project]\nname = 'renamed'\nversion = '1.5'\n[tool.setuptools]\npackages = ['lib']")
 	p.want(run, "would import lib from /opt/env/")
 
 	p.write("requirements.txt", "git+"+p.url+"/none@main")

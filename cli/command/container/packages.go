@@ -59,6 +59,12 @@ func (o *CreateOptions) readPackages(ctx context.Context, a *command.App, tree *
 	if flag.spec, err = packages.Read(flag.File, root, a.ReadLimited); err != nil {
 		return err
 	}
+	if tree == nil { // otherwise they were read with the code
+		if o.Code.lab, err = readLabOptions(ctx, a); err != nil {
+			return err
+		}
+	}
+
 	flag.path = packages.FindBelow(root, file)
 	if whole, err := filepath.Abs(root); err == nil { // otherwise lists show only the file
 		flag.project = filepath.Base(whole)

@@ -46,7 +46,17 @@ type prospect struct {
 
 func (o *CreateOptions) wantEnvironment(a *command.App, cluster *apiclient.Connection) *wanted {
 	config, spec := o.Request.Config, o.Packages.spec
-	variables := spec.SortVariables(config.Env, strings.Split(config.Labels[protocol.LabelSecrets], ","))
+
+	var mounted []string
+	for _, m := range slices.Concat(listMounts(o.Request.HostConfig), o.Code.lab.mounts) {
+		mounted = append(mounted, m.Target)
+	}
+	datasets, _ := protocol.ParseDataLabel(config.Labels[protocol.LabelData]) // the create refuses a wrong label
+	for _, dataset := range datasets {
+		mounted = append(mounted, dataset.Target)
+	}
+
+	variables := spec.SortVariables(config.Env, strings.Split(config.Labels[protocol.LabelSecrets], ","), mounted)
 	return &wanted{CreateOptions: o, a: a, cluster: cluster, spec: spec, variables: variables}
 }
 
@@ -170,9 +180,12 @@ func (w *wanted) findCommits(ctx context.Context, mayCreate bool) error {
 			var code int
 			output, code, err = asker.execute(ctx, branch.Fill(lookUp).Command())
 
-			// Such an image has no environment, and its installer says how to add git. Only conda can install its own.
-			lacksGit := (code == 126 || code == 127) && !w.spec.InstallsGit()
-			if err != nil || code != 0 && !lacksGit {
+			// Without an answer, an installation that needs the branch fails, and says how to add git. Only conda can install its own.
+			isRefused := code != 0 && branch.IsNeeded
+			if lacksGit := code == 126 || code == 127; lacksGit {
+				isRefused = w.spec.InstallsGit()
+			}
+			if err != nil || isRefused {
 				return fmt.Errorf("--packages: neither this machine nor a container of %s can ask git for the commit of %s: "+
 					"check the address and its token, and that the image has git. A commit after the @ needs no question", w.Image, branch)
 			}

@@ -8,27 +8,11 @@ import site
 import sys
 from importlib.machinery import PathFinder
 
-NOT_INSTALLED = {"benchmarks", "docs", "examples", "scripts", "src", "test", "tests", "tools"}
-
 
 def list_own(project):
-    """Returns the top-level names that a project has now. The code changes from job to job, and the environment does not."""
-    own, beside = set(project["mapped"]), set()
-    for root in project["roots"]:
-        for entry in os.listdir(root) if os.path.isdir(root) else []:
-            name = entry[:-3] if entry.endswith(".py") else entry
-            is_package = os.path.isfile(os.path.join(root, entry, "__init__.py"))
-            if not name.isidentifier() or name.startswith("__"):
-                continue
-            if name in project["names"]:
-                own.add(name)
-            elif root != project["dir"] and (is_package or name != entry):
-                own.add(name)
-            elif is_package:
-                beside.add(name)
-
-    # A project's directory has more than its package, so the others there count only if none has its name.
-    return own or beside - NOT_INSTALLED
+    """Returns those names of a project that its code has now. The code changes from job to job, and the environment does not."""
+    paths = [(name, os.path.join(root, name)) for root in project["roots"] for name in project["names"]]
+    return {name for name, path in paths if os.path.isdir(path) or os.path.isfile(path + ".py")}.union(project["mapped"])
 
 
 def is_of_image(path):

@@ -90,7 +90,12 @@ class Package:
 
     def list_tops(self):
         """Returns the names by which it is imported."""
-        names = read(self.info + "/top_level.txt").split() or [re.sub(r"(\.py|/.*)$", "", path) for path in self.list_paths()]
+        paths = self.list_paths()
+
+        # An editable installation only names a directory.
+        roots = [line for path in paths if path.endswith(".pth") for line in read(os.path.dirname(self.info) + "/" + path).splitlines()]
+        paths += [entry for root in roots if root.startswith("/") and os.path.isdir(root) for entry in os.listdir(root)]
+        names = read(self.info + "/top_level.txt").split() or [re.sub(r"(\.py|/.*)$", "", path) for path in paths]
         return {name for name in names if name.isidentifier() and not name.startswith("__")}
 
 

@@ -34,9 +34,9 @@ has_pip() { [ -n "$python" ] && "$python" -m pip --version >/dev/null 2>&1; }
 step() { "$prefix/bin/python3" -B "$dir/scripts/steps.py" "$prefix" "$layer" "$installer" "$1"; }
 takes_steps() { "$prefix/bin/python3" -ISc 'import sys; sys.exit(sys.version_info < (3, 6))' 2>/dev/null; }
 
-# need_git FILE...: refuses lines for git, unless that is there.
+# need_git FILE: refuses lines for git, unless that is there.
 need_git() {
-	has git || ! grep -qsE '(^|[ "@])git\+[a-z]+://' "$@" || refuse "no git, which a package needs. Write this Dockerfile:
+	has git || ! grep -qsE '(^|[ "@])git\+[a-z]+://' "$1" || refuse "no git, which a package needs. Write this Dockerfile:
     FROM $image
     RUN apt-get update && apt-get install -y git
 Then run \"ddocker build -t NAME .\", and use that image."
@@ -44,7 +44,7 @@ Then run \"ddocker build -t NAME .\", and use that image."
 
 install_pip() {
 	has_pip || refuse "no pip, which a requirements file needs: choose an image with Python and pip."
-	need_git requirements.txt projects.json
+	need_git needed.txt
 	if [ ! -x "$prefix/bin/python" ]; then
 		"$python" -m venv --without-pip "$prefix"
 		printf '#!/bin/sh\nexec %s/bin/python -m pip "$@"\n' "$prefix" | tee "$prefix/bin/pip" >"$prefix/bin/pip3"
@@ -83,7 +83,7 @@ install_uv() {
 install_conda() {
 	conda=$(command -v micromamba || command -v mamba || command -v conda) ||
 		refuse "no micromamba, mamba or conda, one of which environment.yml needs: choose an image such as condaforge/miniforge3."
-	grep -qE -- '- (.*::)?git($|[ =<>])' environment.yml || need_git requirements.txt projects.json
+	grep -qE -- '- (.*::)?git($|[ =<>])' environment.yml || need_git needed.txt
 
 	# Each has one command that adds a file's packages and leaves the others as they are.
 	case $mode/${conda##*/} in
@@ -94,9 +94,11 @@ install_conda() {
 	list_cpu_builds >&3
 	[ -e requirements.txt ] || return 0
 
-	# Like conda, this runs pip with the variables of the environment's compilers. Only conda itself asks pip for upgrades.
+	# Like conda, this runs pip with the variables of the environment's compilers. Only conda itself asks pip for upgrades,
+	# which an update must not make.
 	set -- run --prefix "$prefix"
-	[ "${conda##*/}" != conda ] || set -- "$@" --no-capture-output env PIP_UPGRADE=1
+	[ "${conda##*/}" != conda ] || set -- "$@" --no-capture-output
+	[ "$mode/${conda##*/}" != new/conda ] || set -- "$@" env PIP_UPGRADE=1
 	if takes_steps; then
 		"$conda" "$@" "$prefix/bin/python3" -B "$dir/scripts/steps.py" "$prefix" "$layer" conda install_requirements
 	elif grep -q Dir projects.json; then

@@ -12,10 +12,13 @@ import zipfile
 from urllib.parse import quote, unquote
 
 from environment import BEFORE, CODE, INSTALLER, OWN_DIR, PREFIX, SITE
-from environment import find_packages, list_files, list_projects, load_state, normalize, read, save_state, write
+from environment import find_packages, find_visible, list_files, list_projects, load_state, normalize, read, save_state, write
 
 # These tell the backends that would ask git for the version.
 VERSION_VARIABLES = ["SETUPTOOLS_SCM_PRETEND_VERSION", "PDM_BUILD_SCM_VERSION", "POETRY_DYNAMIC_VERSIONING_BYPASS", "UV_DYNAMIC_VERSIONING_BYPASS"]
+
+# For each project with extensions, this has the packages' versions during its build.
+compiled_beside = {}
 
 
 def install_alone(*arguments, **options):
@@ -89,7 +92,7 @@ def note_installed(noted):
 
     if not noted["roots"] and not noted["mapped"]:
         noted["roots"] = list(noted["searched"])
-    noted["names"] = sorted({package.name.replace("-", "_")} | package.list_tops() - {"src", "tests"})
+    noted["names"] = [package.name.replace("-", "_")]
     noted["package"] = package.name
     return package
 
@@ -106,13 +109,14 @@ def note_clones():
     save_state(state)
 
 
-def build(project, top):
-    """Lets the project's backend install it."""
+def build(project, top, prepare):
+    """Lets the project's backend install it. If that fails in isolation, "prepare" installs what the build may import."""
     variables = dict.fromkeys(VERSION_VARIABLES, project["TaggedVersion"]) if "TaggedVersion" in project else {}
     variables.update(os.environ)
     arguments = ["-e", top] + ["--config-settings=" + setting for setting in project.get("Settings", [])]
     if not install_alone(*arguments, env=variables):
-        print(f"Building {top} again, with the packages that are installed.", flush=True)
+        print(f"Building {top} again, with the other packages.", flush=True)
+        prepare()
         if not install_alone("--no-build-isolation", *arguments, env=variables):
             sys.exit(f"The project in {top} cannot be installed. The installer has only the files that are sent.")
 
@@ -157,7 +161,7 @@ def place_code(projects):
                 subprocess.check_call(["rm", "-rf", CODE + "/" + name])
         os.makedirs(CODE, exist_ok=True)
         for name in os.listdir("code") if os.path.isdir("code") else []:
-            shutil.move("code/" + name, CODE)
+            subprocess.check_call(["cp", "-a", "code/" + name, CODE])
 
 
 def forget(noted):
@@ -170,7 +174,7 @@ def forget(noted):
         shutil.rmtree(earlier.info)
 
 
-def install_projects():
+def install_projects(prepare=lambda: None):
     """Returns the lines that make pip install the projects' dependencies, and keep it from replacing the projects."""
     projects, state, lines = list_projects(), load_state(), []
     for top in list(state["projects"]):
@@ -179,6 +183,7 @@ def install_projects():
             forget(state["projects"].pop(top))
 
     place_code(projects.values())
+    compiled_beside.clear()
     for top, project in projects.items():
         noted = state["projects"][top] = new_note(top, [top + "/src", top])
         if not is_chosen(project):
@@ -186,9 +191,11 @@ def install_projects():
 
         if project.get("IsBuilt"):
             before = list_files(top)
-            build(project, top)
+            build(project, top, prepare)
             package = note_installed(noted)
             keep_products(top, before, noted)
+            if any(path.endswith(".so") for path in [*noted["modules"].values(), *package.list_paths()]):
+                compiled_beside[top] = {name: other.version for name, other in find_visible().items()}
         elif "Table" in project:
             if not install_alone("--quiet", make_wheel(project["Table"])):
                 sys.exit(f"The project in {top} cannot be installed.")
@@ -204,6 +211,16 @@ def install_projects():
 
     save_state(state)
     return [line.replace("[]", "") for line in lines]
+
+
+def find_misfit():
+    """Says which extension may no longer fit, if any. Whether a build was isolated depends on pip's version and settings."""
+    own, visible = [project.get("package") for project in load_state()["projects"].values()], find_visible()
+    for top, versions in compiled_beside.items():
+        for name in sorted(versions.keys() & visible.keys() - set(own)):
+            if visible[name].version != versions[name]:
+                return f"The project in {top} was compiled beside another version of {name}"
+    return None
 
 
 def find_image_python():

@@ -10,7 +10,7 @@ from urllib.parse import unquote
 
 from environment import BEFORE, CODE, OPTIONS, PREFIX, SITE
 from environment import find_packages, find_visible, list_files, list_needed, list_projects, load_state, normalize, read, save_state, write
-from projects import check_projects, install_alone, install_projects, link_pythons, note_clones
+from projects import check_projects, find_misfit, install_alone, install_projects, link_pythons, note_clones
 from update import begin_update, end_update, list_unasked
 
 # BUILD_FILE matches the paths of the files that say how a package is built, and VARIABLE the names that they may look up.
@@ -19,17 +19,30 @@ BUILD_FILE = re.compile(r"/(setup\w*\.py|\w*(build|backend)\w*\.py|\w*(builder|b
 VARIABLE = re.compile(r"""(?:["']|ENV\{|\$\()([A-Z][A-Z0-9_]+)["'})]|(?:environ|getenv)(?:\.get)?[(\[]\s*["'](\w+)["']""")
 
 
+def run_pip(lines, *flags):
+    """Reports whether pip has installed the lines. The sources stay for list_builds."""
+    write("requirements.txt", "\n".join(lines) + "\n")
+    return subprocess.call([sys.executable, "-m", "pip", "install", "--no-clean", *flags, "-r", "requirements.txt"]) == 0
+
+
 def install_requirements():
     lines = read("requirements.txt").splitlines()
     write("options.txt", "".join(line + "\n" for line in lines if re.match(r"-[if]|--(?!editable|require|constraint)", line)) + "\n")
 
-    # A file with hashes is complete, and pip takes no line without them.
-    own = install_projects()
-    if not any("--hash" in line for line in lines):
-        write("requirements.txt", "\n".join(lines + own) + "\n")
+    # Until a project is built, pip fails for a package that needs it and finds it in no index.
+    install_lines(lines, install_projects(prepare=lambda: run_pip(lines) or run_pip(lines, "--no-deps")))
 
-    # The sources stay for list_builds.
-    if subprocess.call([sys.executable, "-m", "pip", "install", "--no-clean", "-r", "requirements.txt"]):
+    misfit = find_misfit()
+    if misfit:
+        print(misfit + ", so it is built again.", flush=True)
+        install_lines(lines, install_projects())
+        if find_misfit():
+            sys.exit(find_misfit() + ": pin that package in the file.")
+
+
+def install_lines(lines, own):
+    # A file with hashes is complete, and pip takes no line without them.
+    if not run_pip(lines if any("--hash" in line for line in lines) else lines + own):
         sys.exit(1)
     note_clones()
 
