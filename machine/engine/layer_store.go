@@ -177,7 +177,7 @@ func (e *Engine) EndOldLeases(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	defer c.conn.Close()
+	defer c.close()
 
 	ctx, cancel := c.call(ctx)
 	defer cancel()

@@ -91,6 +91,10 @@ func (e *Engine) openContainerd(ctx context.Context) (*containerd, error) {
 	return &containerd{conn, info.Containerd.Namespaces.Containers, info.Driver}, err
 }
 
+func (c *containerd) close() {
+	_ = c.conn.Close() // it fails only the second time
+}
+
 // call returns the context for one call.
 func (c *containerd) call(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(metadata.AppendToOutgoingContext(ctx, "containerd-namespace", c.namespace), changeTimeout)
@@ -102,7 +106,7 @@ func (e *Engine) UnpackedSize(ctx context.Context, chain string) (int64, error) 
 	if err != nil {
 		return 0, err
 	}
-	defer c.conn.Close()
+	defer c.close()
 
 	ctx, cancel := c.call(ctx)
 	defer cancel()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"strconv"
@@ -139,7 +140,7 @@ func (m *Mover) send(w http.ResponseWriter, r *http.Request, p part, asked span)
 	if err != nil {
 		return err
 	}
-	defer from.close()
+	defer from.closer.Close()
 
 	// The line needs about the position in the plain layer.
 	read, left, plainPerByte := from.read, from.length, float64(asked.to-asked.from)/float64(from.length)
@@ -156,8 +157,8 @@ func (m *Mover) send(w http.ResponseWriter, r *http.Request, p part, asked span)
 // source gives the bytes of an answer.
 type source struct {
 	read     func([]byte) (int, error)
-	close    func() error // nil if there is nothing to close
-	length   int64        // how many bytes are to be read
+	closer   io.Closer // nil if there is nothing to close
+	length   int64     // how many bytes are to be read
 	encoding encoding
 }
 
@@ -169,7 +170,7 @@ func plainSource(asked span, read func([]byte) (int, error)) source {
 func (m *Mover) openSource(ctx context.Context, p part, asked span, size int64) (source, error) {
 	if backend, hasGzip := m.cfg.Backend.(GzipBackend); hasGzip && asked == (span{0, size}) {
 		if blob, length, _ := backend.OpenGzip(ctx, p.id, p.chain); blob != nil { // after an error, Open has other ways
-			return source{read: blob.Read, close: blob.Close, length: length, encoding: asStored}, nil
+			return source{read: blob.Read, closer: blob, length: length, encoding: asStored}, nil
 		}
 	}
 
@@ -178,7 +179,7 @@ func (m *Mover) openSource(ctx context.Context, p part, asked span, size int64) 
 		return source{}, err
 	}
 	from := plainSource(asked, layer.Read)
-	from.close = layer.Close
+	from.closer = layer
 	return from, nil
 }
 
@@ -215,6 +216,6 @@ func (m *Mover) copyOut(w http.ResponseWriter, asked span, size int64, from sour
 		}
 	}
 	if body.Close() == nil {
-		out.SetWriteDeadline(time.Time{}) // the connection may be used again
+		_ = out.SetWriteDeadline(time.Time{}) // the connection may be used again
 	}
 }

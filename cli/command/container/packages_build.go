@@ -235,7 +235,7 @@ func (i *installation) sendFiles(ctx context.Context) error {
 	}()
 
 	err := i.cluster.Docker.CopyToContainer(ctx, i.id, "/", archive, container.CopyToContainerOptions{})
-	archive.Close()
+	_ = archive.Close() // it ends the packer, and cannot fail
 	if failed := <-packed; !errors.Is(failed, io.ErrClosedPipe) {
 		return cmp.Or(failed, err)
 	}
