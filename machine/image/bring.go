@@ -236,8 +236,7 @@ func (m *Mover) obtain(f *flight) (brought bool, err error) {
 
 		// A wrong size looks like damage or a lost sender, and is no fault of any node.
 		if r.hasGuess && !r.needsSizes && isSendersFault(err) {
-			r = newRoster(f.id, m.cfg.Self, r.ask)
-			r.needsSizes = true
+			r.startOver()
 			continue
 		}
 

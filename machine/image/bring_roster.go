@@ -94,6 +94,11 @@ func (r *roster) fail(node string, sent int64, err error) {
 	}
 }
 
+// startOver forgives all nodes, and asks for measured sizes from now on. The reasons stay, in case no node is left to ask.
+func (r *roster) startOver() {
+	*r = roster{id: r.id, self: r.self, ask: r.ask, failed: map[string]bool{}, strikes: map[string]int{}, reasons: r.reasons, needsSizes: true}
+}
+
 // ban excludes a node, and allows all others to be asked once more.
 func (r *roster) ban(node string, err error) {
 	r.note(node, err)
