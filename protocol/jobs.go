@@ -162,7 +162,7 @@ type Member struct {
 	// ReadOnlyData has the datasets of a failed member whose log ends with a complaint about read-only files, as in [LabelData].
 	// It needs [QueryDetails].
 	ReadOnlyData string `json:",omitempty"`
-	// Metrics are the numbers of a last line that is a JSON object, in their order. IsUnread says that the member's host has not
+	// Metrics are the numbers of a last line that is a JSON object or a dict of Python, in their order. IsUnread says that the member's host has not
 	// delivered that line. Both need [QueryResults].
 	Metrics  []Metric `json:",omitempty"`
 	IsUnread bool     `json:",omitempty"`

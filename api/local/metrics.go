@@ -27,11 +27,11 @@ var (
 	metricValue = regexp.MustCompile(`^(?:([-0-9].*)|` + regexp.QuoteMeta(nonFiniteMark) + `(NaN|-?Infinity)")$`)
 )
 
-// parseMetrics returns the numbers of a line that is a JSON object, in their order. Those of inner objects have names with
-// dots. Lists are left out.
+// parseMetrics returns the numbers of a line that is a JSON object or a dict as Python prints it, in their order. Those of
+// inner objects have names with dots. Lists are left out.
 func parseMetrics(line string) (metrics []protocol.Metric, isObject bool) {
 	if !strings.HasPrefix(line, "{") {
-		return nil, false
+		return appendDictMetrics(nil, "", line)
 	}
 
 	object := []byte(stringOrNonFinite.ReplaceAllStringFunc(line, func(word string) string {
@@ -41,12 +41,12 @@ func parseMetrics(line string) (metrics []protocol.Metric, isObject bool) {
 		return nonFiniteMark + word + `"`
 	}))
 	if !json.Valid(object) {
-		return nil, false
+		return appendDictMetrics(nil, "", line)
 	}
 	return appendMetrics(nil, "", object), true
 }
 
-// appendMetrics adds the numbers of a valid object. Of two with one name the later counts, as in Python.
+// appendMetrics adds the numbers of a valid object.
 func appendMetrics(metrics []protocol.Metric, prefix string, object []byte) []protocol.Metric {
 	in := json.NewDecoder(bytes.NewReader(object))
 	_, _ = in.Token() // the brace
@@ -66,17 +66,24 @@ func appendMetrics(metrics []protocol.Metric, prefix string, object []byte) []pr
 			metrics = appendMetrics(metrics, name+".", value)
 			continue
 		}
-		number := metricValue.FindStringSubmatch(string(value))
-		if number == nil || len(value) > maxMetricValue {
-			continue
+		if number := metricValue.FindStringSubmatch(string(value)); number != nil {
+			metrics = addMetric(metrics, name, number[1]+number[2])
 		}
+	}
+	return metrics
+}
 
-		metric := protocol.Metric{Name: name, Value: number[1] + number[2]}
-		if at := slices.IndexFunc(metrics, func(m protocol.Metric) bool { return m.Name == name }); at >= 0 {
-			metrics[at] = metric
-		} else if len(metrics) < maxMetrics {
-			metrics = append(metrics, metric)
-		}
+// addMetric adds a number, if the limits allow it. Of two with one name the later counts, as in Python.
+func addMetric(metrics []protocol.Metric, name, value string) []protocol.Metric {
+	if len(value) > maxMetricValue {
+		return metrics
+	}
+
+	metric := protocol.Metric{Name: name, Value: value}
+	if at := slices.IndexFunc(metrics, func(m protocol.Metric) bool { return m.Name == name }); at >= 0 {
+		metrics[at] = metric
+	} else if len(metrics) < maxMetrics {
+		metrics = append(metrics, metric)
 	}
 	return metrics
 }
