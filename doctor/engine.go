@@ -63,7 +63,10 @@ func memoryKills(f *Facts) (found []complaint) {
 		}
 		switch {
 		case k.Gone:
-			c.Problem += ", and was removed because of --rm"
+			c.Problem += ", and was removed"
+			if k.AutoRemove {
+				c.Problem += " because of --rm"
+			}
 			c.Command, c.Advice = "", "run it again with more memory; this is shown for an hour"
 		case k.Memory == 0:
 			c.Problem += ": the container has no memory limit, and the host had no memory left"

@@ -121,7 +121,9 @@ type Disk struct {
 type Kill struct {
 	survey.Container
 	At   time.Time
-	Gone bool // it was removed at its end, as with --rm
+	Gone bool // it was removed at its end
+	// AutoRemove says that the cluster has made it with --rm.
+	AutoRemove bool
 }
 
 // Leak is a GPU that is busy because of memory that none of its processes accounts for.

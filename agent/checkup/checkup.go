@@ -102,13 +102,14 @@ func (c *Checkup) Notice(e engine.Event) {
 	if c.machine == nil {
 		return
 	}
-	c.machine.Notice(e, func() (owner string) {
+	c.machine.Notice(e, func() (kill doctor.Kill) {
 		c.links.Log.View(func(l *ledger.Ledger) {
 			if t, refusal := l.Resolve(e.ID); refusal == nil {
-				owner = t.Owner()
+				kill.Owner, kill.Placed = t.Owner(), t.Placement != nil
+				kill.AutoRemove = kill.Placed && t.Placement.AutoRemove
 			}
 		})
-		return owner
+		return kill
 	})
 }
 

@@ -26,8 +26,8 @@ type kills struct {
 	list []doctor.Kill
 }
 
-// Notice takes an event of the engine. Owner returns the owner of its container. It does not block.
-func (m *Machine) Notice(e engine.Event, owner func() string) {
+// Notice takes an event of the engine. Describe returns what the cluster knows about its container. It does not block.
+func (m *Machine) Notice(e engine.Event, describe func() doctor.Kill) {
 	k := &m.kills
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -36,7 +36,9 @@ func (m *Machine) Notice(e engine.Event, owner func() string) {
 		return old.ID == e.ID && (dealtWith || e.Action == "oom")
 	})
 	if e.Action == "oom" {
-		k.list = append(k.list, doctor.Kill{Container: survey.Container{ID: e.ID, Name: e.Name, Owner: owner()}, At: time.Now()})
+		kill := describe()
+		kill.ID, kill.Name, kill.At = e.ID, e.Name, time.Now()
+		k.list = append(k.list, kill)
 		k.list = k.list[max(0, len(k.list)-maxKills):]
 	}
 }
@@ -59,6 +61,8 @@ func (m *Machine) killed(ctx context.Context) (func(*doctor.Facts), error) {
 	var found []doctor.Kill
 	for _, k := range suspects {
 		switch c, err := survey.Inspect(ctx, m.Engine, k.ID); {
+		case engine.IsNotFound(err) && k.Placed && !k.AutoRemove:
+			continue // a retry, a move or its owner has dealt with it
 		case engine.IsNotFound(err):
 			k.Gone = true
 		case err != nil:

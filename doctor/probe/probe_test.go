@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"sync"
@@ -12,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ddocker/doctor"
 	"ddocker/machine/engine"
 )
 
@@ -43,7 +46,7 @@ func TestKillsAreRememberedUntilSomebodyActs(t *testing.T) {
 		var m Machine
 		after := func(action, id string, want int) {
 			t.Helper()
-			if m.Notice(engine.Event{Action: action, ID: id}, func() string { return "bob" }); len(m.kills.list) != want {
+			if m.Notice(engine.Event{Action: action, ID: id}, func() (k doctor.Kill) { return k }); len(m.kills.list) != want {
 				t.Fatalf("after %s of %s: %v", action, id, m.kills.list)
 			}
 		}
@@ -95,5 +98,40 @@ func TestPackagesThatUpgradeThemselves(t *testing.T) {
 		if got := strings.Join(unheld(c[0], c[1], "550.54"), " "); got != c[2] {
 			t.Errorf("%q: got %q", c, got)
 		}
+	}
+}
+
+func TestOnlyWhatWasNotDealtWithCountsAsRemoved(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch w.Header().Set("Api-Version", "1.44"); {
+		case strings.HasSuffix(r.URL.Path, "/containers/json"):
+			fmt.Fprint(w, "[]")
+		case strings.Contains(r.URL.Path, "/containers/"):
+			http.NotFound(w, r)
+		default:
+			fmt.Fprint(w, `{"ApiVersion":"1.44"}`)
+		}
+	}))
+	defer server.Close()
+	e, err := engine.New(engine.Config{Host: "tcp://" + server.Listener.Addr().String()})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	m := Machine{Engine: e}
+	for _, name := range []string{"retried", "rm", "unmanaged"} {
+		m.Notice(engine.Event{Action: "oom", ID: name, Name: name}, func() (k doctor.Kill) {
+			k.Placed, k.AutoRemove = name != "unmanaged", name == "rm"
+			return k
+		})
+	}
+	store, err := m.killed(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	var f doctor.Facts
+	store(&f)
+	if len(f.Kills) != 2 || f.Kills[0].Name != "rm" || !f.Kills[0].Gone || f.Kills[1].AutoRemove {
+		t.Errorf("%+v", f.Kills)
 	}
 }
