@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"ddocker/cli/console"
 	"ddocker/cli/syntax"
 	"ddocker/cli/table"
+	"ddocker/protocol"
 )
 
 // noSuchContainer is the engine's own text.
@@ -35,10 +37,10 @@ type statsOptions struct {
 func NewStats(a *command.App) *cobra.Command {
 	o := &statsOptions{}
 	c := &cobra.Command{
-		Use:   "stats [OPTIONS] [CONTAINER...]",
+		Use:   "stats [OPTIONS] [CONTAINER|JOB...]",
 		Short: "Show the containers' resource usage live",
 		Long: "Display a live stream of how much CPU, memory, network, disk and GPU the running or\n" +
-			"the named containers use, on all hosts.\n\n" +
+			"the named containers use, on all hosts. The name of a job stands for its running members.\n\n" +
 			"GPU MEM is the GPU memory of the container's own processes. \"--\" means that the\n" +
 			"container's host does not answer.\n\n" +
 			"Templates for --format can use docker's fields and .Host .GPU .GPUUtil .GPUMem.",
@@ -71,6 +73,13 @@ func runStats(ctx context.Context, a *command.App, o *statsOptions) error {
 	if _, err := watch.rows(ctx); err != nil {
 		return err
 	}
+	for _, job := range watch.resting {
+		fmt.Fprintf(a.Stderr, "No member of job %s is running: see \"ddocker jobs %[1]s\".\n", job.Name)
+	}
+	if watch.hasOnlyRestingJobs() {
+		return nil
+	}
+
 	tick := time.NewTicker(statsEvery)
 	defer tick.Stop()
 	for {
@@ -82,6 +91,9 @@ func runStats(ctx context.Context, a *command.App, o *statsOptions) error {
 		rows, err := watch.rows(ctx)
 		if err != nil {
 			return err
+		}
+		if watch.hasOnlyRestingJobs() && !slices.ContainsFunc(watch.resting, func(job protocol.Job) bool { return !job.IsAtRest() }) {
+			return nil
 		}
 		if o.noStream || o.Format == "json" { // data is never redrawn
 			if err := table.Write(a.Stdout, statsTable(), o.Listing, rows); err != nil || o.noStream {
@@ -102,6 +114,11 @@ type usage struct {
 	cluster *apiclient.Connection
 	o       *statsOptions
 	last    map[string]container.CPUStats // the previous sample of each container, by ID
+	resting []protocol.Job                // the named jobs that had no running member at that time
+}
+
+func (u *usage) hasOnlyRestingJobs() bool {
+	return len(u.resting) > 0 && len(u.resting) == len(u.o.names)
 }
 
 // rows takes one sample of each selected container.
@@ -114,7 +131,7 @@ func (u *usage) rows(ctx context.Context) ([]statsRow, error) {
 	if err != nil {
 		return nil, err
 	}
-	wanted, err := chosen(list.Rows, u.o.names)
+	wanted, err := u.chosen(ctx, list.Rows)
 	if err != nil {
 		return nil, err
 	}
@@ -155,20 +172,50 @@ func (u *usage) rows(ctx context.Context) ([]statsRow, error) {
 	return rows, nil
 }
 
-// chosen returns the containers with these names, or all if there are no names.
-func chosen(list []apiclient.ContainerSummary, names []string) ([]apiclient.ContainerSummary, error) {
-	if len(names) == 0 {
+// chosen returns the named containers and the running members of the named jobs, or all containers if there are no names.
+func (u *usage) chosen(ctx context.Context, list []apiclient.ContainerSummary) ([]apiclient.ContainerSummary, error) {
+	if len(u.o.names) == 0 {
 		return list, nil
 	}
+
 	var found []apiclient.ContainerSummary
-	for _, name := range names {
+	u.resting = nil
+	for _, name := range u.o.names {
 		c, err := choose(list, name)
+		if err != nil || u.mayMeanJob(name, c) {
+			if job, unknown := u.cluster.Job(ctx, name); unknown == nil {
+				found = append(found, u.chooseMembers(list, job)...)
+				continue
+			}
+		}
 		if err != nil {
 			return nil, err
 		}
 		found = append(found, *c)
 	}
 	return found, nil
+}
+
+// mayMeanJob reports whether a job of this name would go before the container that the name has found.
+func (u *usage) mayMeanJob(name string, c *apiclient.ContainerSummary) bool {
+	if table.JoinNames(c.Names) != name {
+		return name != c.ID && strings.HasPrefix(c.ID, name)
+	}
+	// Scripts keep docker's row of zeros for the only member of a job.
+	return c.Labels[protocol.LabelJob] != "" && c.State != container.StateRunning && u.o.Format == ""
+}
+
+func (u *usage) chooseMembers(list []apiclient.ContainerSummary, job protocol.Job) (found []apiclient.ContainerSummary) {
+	for _, m := range job.Members {
+		at := slices.IndexFunc(list, func(c apiclient.ContainerSummary) bool { return m.State == protocol.JobRuns && c.ID == m.ID })
+		if at >= 0 {
+			found = append(found, list[at])
+		}
+	}
+	if len(found) == 0 {
+		u.resting = append(u.resting, job)
+	}
+	return found
 }
 
 func choose(list []apiclient.ContainerSummary, name string) (found *apiclient.ContainerSummary, err error) {
