@@ -256,7 +256,7 @@ func (a *agent) buildNode() {
 		Missed:   func() { a.api.Containers.CheckAgain() },
 		Watching: func() { a.api.Containers.CheckAgain(); meter.NoticeGap(); a.disks.NoteRestart() },
 		Event:    func(e engine.Event) { a.checkup.Notice(e); meter.Notice(e) },
-		Peak:     meter.Peak, IsStarved: meter.IsStarved, IsShuttingDown: isShuttingDown,
+		Peak:     meter.Peak, Work: meter.Work, ListUnused: meter.ListUnused, IsStarved: meter.IsStarved, IsShuttingDown: isShuttingDown,
 		About:   func(ctx context.Context) string { return a.api.Hosts.About(ctx) },
 		Leads:   a.Log.IsLeader,
 		Formers: formerHosts{a},

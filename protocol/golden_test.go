@@ -30,6 +30,7 @@ var all = []any{
 	protocol.AddedKey{},
 	protocol.Arrival{},
 	protocol.AuditEntry{},
+	protocol.Bars{},
 	protocol.Belonging{},
 	protocol.Blocked{},
 	protocol.ClientPath{},

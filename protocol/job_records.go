@@ -47,6 +47,11 @@ type Record struct {
 	GPUs           []string      `json:",omitempty"` // the model of each
 	// Packages has the installed versions by name, for a job with --packages.
 	Packages map[string]string `json:",omitempty"`
+
+	// GPUWorkedRatio, CPUSeconds and Limit are as in [Member].
+	GPUWorkedRatio WorkedRatios `json:",omitempty"`
+	CPUSeconds     float64      `json:",omitempty"`
+	Limit          Limit        `json:",omitempty"`
 }
 
 // RecordInput is a dataset that a member has mounted, as NAME@VERSION.
@@ -73,6 +78,7 @@ func NewRecord(job *Job, m *Member, config *MemberConfig) Record {
 	r := Record{
 		Name: m.Name, Job: job.Name, Index: m.Index, Values: maps.Collect(ParseValues(m.Values)), State: m.State, ExitCode: m.ExitCode,
 		Note: m.Why, Host: m.Host, StartedTime: m.Started, EndedTime: m.Ended, User: job.User,
+		GPUWorkedRatio: m.GPUWorkedRatio, CPUSeconds: m.CPUSeconds, Limit: m.Limit,
 	}
 	if job.Nodes > 0 {
 		r.Index-- // the rank, as in its name

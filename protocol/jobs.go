@@ -156,6 +156,11 @@ type Member struct {
 	// PeakMemory and PeakGPUMemory are the most bytes that its latest run has used, without the cache of files and over
 	// all its GPUs. They are 0 if that is unknown. A member that runs has them only with [QueryDetails].
 	PeakMemory, PeakGPUMemory int64 `json:",omitempty"`
+	// GPUWorkedRatio and CPUSeconds are about the same run, and need the same. Limit is the present one of a member that runs, and
+	// otherwise the one that lasted longest. Only those who may read the member get it.
+	GPUWorkedRatio WorkedRatios `json:",omitempty"`
+	CPUSeconds     float64      `json:",omitempty"`
+	Limit          Limit        `json:",omitempty"`
 	// LastLine is the last line with text in the log of a member that has failed, without escape codes. It needs [QueryDetails].
 	// With [QueryResults], each member that has run has it.
 	LastLine string `json:",omitempty"`
@@ -189,6 +194,13 @@ const QueryDetails = "details"
 // QueryLive, with "timestamps", asks for a container's log in frames, also if it has a terminal. With "follow", a line
 // comes in pieces while it grows. The time of a piece that the engine's log lacks so far is zero.
 const QueryLive = "ddocker.live"
+
+// QueryBars asks for the [Bars] of a container in place of its log. The answer may take a second.
+const QueryBars = "ddocker.bars"
+
+// Bars are the present states of the progress bars that a running container draws, without escape codes. Its log lacks them
+// until their lines end.
+type Bars struct{ Stdout, Stderr string }
 
 // QueryDetach makes the stop of a member return as soon as it has begun. A later stop without "t" waits for its end.
 const QueryDetach = "ddocker.detach"

@@ -33,6 +33,7 @@ const (
 	NoticeMemory      NoticeEvent = "out-of-memory" // a container, or a member of a job that has ended
 	NoticeAboveShare  NoticeEvent = "above-share"   // it uses more GPU memory than its share
 	NoticeOutgrown    NoticeEvent = "outgrew-share" // it was stopped for that
+	NoticeGPUUnused   NoticeEvent = "gpu-unused"    // a member computes, and has never used one of its GPUs
 	NoticeBackup      NoticeEvent = "backup-fails"
 	NoticeEmptied     NoticeEvent = "volume-emptied" // a volume with a backup has become empty
 	NoticePoints      NoticeEvent = "points-lost"    // restore points are damaged, or have left with their host

@@ -70,6 +70,7 @@ const (
 	ChangeWeakened    Change = "weakened"     // a setting that has protected files or privacy
 	ChangeStillShared Change = "still-shared" // after an upgrade
 	ChangeKilled      Change = "killed"       // by its host; Detail says why
+	ChangeGPUUnused   Change = "gpu-unused"   // only in a notice; Detail is the job
 )
 
 // The kinds that only plans have.

@@ -12,7 +12,9 @@ type Explanation struct {
 	Host    string     `json:",omitempty"`
 	// Says is one sentence about its state, Change the smallest change with which it would run now.
 	Says, Change string
-	Conditions   []Condition `json:",omitempty"`
+	// Work is the part of Says about how much the GPUs of a member have worked, and what holds them back.
+	Work       string      `json:",omitempty"`
+	Conditions []Condition `json:",omitempty"`
 	// Blocked is set for a member of a job that cannot start without a user's help. Its Verdict is never.
 	Blocked *Blocked `json:",omitempty"`
 	Hosts   []HostReason

@@ -164,7 +164,7 @@ func (w *World) Add(name string) {
 		Started:  func(ctx context.Context, container string) { h.API.Containers.CheckStarted(ctx, container) },
 		Watching: func() { h.API.Containers.CheckAgain(); meter.NoticeGap() },
 		Event:    meter.Notice,
-		Peak:     meter.Peak,
+		Peak:     meter.Peak, Work: meter.Work, ListUnused: meter.ListUnused,
 		CheckStart: func(ctx context.Context, container string, cause ledger.Occasion) error {
 			return h.API.Containers.CheckStart(ctx, container, cause)
 		},

@@ -42,6 +42,10 @@ func (l *Local) enliven(r *http.Response) {
 		return
 	}
 	query, source := r.Request.URL.Query(), r.Body
+	if query.Has(protocol.QueryBars) {
+		l.answerBars(r, names[1])
+		return
+	}
 	if !query.Has(protocol.QueryLive) || !wire.ParseBool(query.Get("timestamps")) {
 		return
 	}

@@ -86,6 +86,7 @@ type Local struct {
 
 	inputs sync.Map     // the keys are the open *input
 	kept   atomic.Int64 // connections that are kept open after their input broke off
+	bars   barWatches
 	life   context.Context
 	stop   context.CancelFunc
 }
@@ -105,6 +106,7 @@ func New(cfg Config) *Local {
 	}
 	l.EvalSymlinks, l.Mounted = filepath.EvalSymlinks, cfg.Engine.Mounts
 	l.IsRoot, l.Readlink, l.LookAt, l.AskServer = os.Geteuid() == 0, os.Readlink, lookAt, askServer
+	l.bars.watches = map[string]*barWatch{}
 	l.life, l.stop = context.WithCancel(context.Background())
 	modify := l.Proxy.ModifyResponse
 	l.Proxy.ModifyResponse = func(r *http.Response) error {

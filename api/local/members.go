@@ -2,6 +2,7 @@ package local
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"net/http"
 	"regexp"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -52,7 +54,7 @@ var readOnlyComplaint = regexp.MustCompile(`(?i:read-only file ?system|readonly 
 // MemberDetails is what only its host knows about a member of a job.
 type MemberDetails struct {
 	Container string // ID
-	// ReadsLog asks for all that follows Peak.
+	// ReadsLog asks for all that follows Recent.
 	ReadsLog bool
 	// PrefersObject makes the last line of stdout count if it is a JSON object, whatever stderr has after it.
 	PrefersObject bool `json:",omitempty"`
@@ -60,12 +62,16 @@ type MemberDetails struct {
 	SeeksComplaint bool `json:",omitempty"`
 
 	Peak ledger.Peak
+	// Work is about the whole run, and Recent about its last minutes.
+	Work, Recent *ledger.Work `json:",omitempty"`
 	// IsRead tells a log without text from a log that could not be read.
 	IsRead   bool `json:",omitempty"`
 	LastLine string
 	Metrics  []protocol.Metric `json:",omitempty"`
 	// HasComplaint says that the end of the log complains of read-only files.
 	HasComplaint bool `json:",omitempty"`
+
+	mayHaveBar bool // its output was read, and is not hidden
 }
 
 func (l *Local) members(w http.ResponseWriter, r *http.Request) {
@@ -82,11 +88,24 @@ func (l *Local) members(w http.ResponseWriter, r *http.Request) {
 	for i := range list {
 		m := &list[i]
 		m.Peak = l.Cfg.Usage.Peak(m.Container)
+		m.Work, m.Recent = l.Cfg.Usage.Work(m.Container)
 		if m.ReadsLog {
 			reading.Go(func() error { return l.readLog(ctx, m) })
 		}
 	}
 	_ = reading.Wait() // IsRead tells of each failure
+
+	var watching sync.WaitGroup
+	for i := range list {
+		// A result says more than a bar.
+		if m := &list[i]; m.mayHaveBar && len(m.Metrics) == 0 {
+			watching.Go(func() {
+				bars := l.findBars(ctx, m.Container)
+				m.LastLine = cutLine(cmp.Or(bars.Stderr, bars.Stdout, m.LastLine))
+			})
+		}
+	}
+	watching.Wait()
 	wire.Reply(w, http.StatusOK, list)
 }
 
@@ -114,12 +133,17 @@ func (l *Local) readLog(ctx context.Context, m *MemberDetails) error {
 			line = end.lastOfStdout
 		}
 	}
-	m.IsRead, m.LastLine, m.HasComplaint = true, line, end.hasComplaint
+	m.IsRead, m.LastLine, m.HasComplaint = true, cutLine(line), end.hasComplaint
+	m.mayHaveBar = !end.isHidden
 	m.Metrics, _ = parseMetrics(line)
-	if characters := []rune(line); len(characters) > maxLastLine {
-		m.LastLine = string(characters[:maxLastLine-len(cutMark)]) + cutMark
-	}
 	return nil
+}
+
+func cutLine(line string) string {
+	if characters := []rune(line); len(characters) > maxLastLine {
+		return string(characters[:maxLastLine-len(cutMark)]) + cutMark
+	}
+	return line
 }
 
 // logEnd is what the last entries of a log say. Its lines are plain, and whole up to twice entrySize.
@@ -127,6 +151,7 @@ type logEnd struct {
 	last, lastOfStdout string // with text; all output of a terminal counts as stdout
 	entries            int
 	hasComplaint       bool
+	isHidden           bool // it may have a former owner's secrets
 }
 
 func (l *Local) readLogEnd(ctx context.Context, container string, entries int, seeksComplaint bool) (logEnd, error) {
@@ -136,7 +161,7 @@ func (l *Local) readLogEnd(ctx context.Context, container string, entries int, s
 	if p := ledger.See(l.Cfg.Log, func(lg *ledger.Ledger) *ledger.Placement { return lg.PlacementOf(container) }); p.WasGiven() {
 		var in struct{ Config engine.Secrets }
 		if err := l.Inspect(ctx, container, &in); err != nil || in.Config.AreForeignTo(p.Owner) {
-			return logEnd{}, err
+			return logEnd{isHidden: true}, err
 		}
 		if emptied := in.Config.Emptied(); !emptied.IsZero() {
 			target += "&since=" + wire.FormatTime(emptied)

@@ -60,7 +60,8 @@ func (a *Explainer) explainContainer(w http.ResponseWriter, c *fleet.Call) error
 	}
 	view, reader, where := a.View(), a.ReaderOf(c), x.Says+a.explainGang(c, p)
 	a.Cfg.Log.View(func(l *ledger.Ledger) { x.Says = view.Explain(l, s, details, reader, where) })
-	x.Says = status.Join(x.Says, a.explainReadOnlyData(c, &s))
+	x.Work = a.explainWork(c, &s)
+	x.Says = status.Join(x.Says, a.explainReadOnlyData(c, &s), x.Work)
 	if needsResources {
 		a.explainPreemption(c, &x, p)
 		a.markStopped(c, &x)

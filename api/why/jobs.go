@@ -265,6 +265,10 @@ func (v *jobsView) describeMember(s *status.Status) protocol.Member {
 	case end != nil:
 		m.Started, m.Ended = p.Woke, end.At
 		m.PeakMemory, m.PeakGPUMemory = end.Peak.Memory, end.Peak.GPUMemory
+		setWork(&m, end.Work)
+		if end.Work != nil && v.reads(p) {
+			m.Limit = end.Work.Limit
+		}
 		m.OutOfMemory = end.Starved || s.Has(protocol.ConditionOutOfMemory)
 		m.Interrupted = s.Has(protocol.ConditionInterrupted)
 		if !s.Has(protocol.ConditionPreempted) {

@@ -22,9 +22,10 @@ type askedMember struct {
 	*protocol.Member
 	question     local.MemberDetails
 	readOnlyData string // as in [protocol.LabelData]
+	isReadable   bool   // for the caller
 }
 
-// addDetails asks the hosts for the peaks of the members that run, and for the last lines of those that have failed. With
+// addDetails asks the hosts for the peaks and the work of the members that run, and for the last lines of those that have failed. With
 // wantsResults, it asks for the last lines and metrics of all that have run, and marks those that it does not get. No log is
 // read that the caller may not read.
 func (a *Explainer) addDetails(c *fleet.Call, members []protocol.Member, wantsResults bool) {
@@ -39,12 +40,13 @@ func (a *Explainer) addDetails(c *fleet.Call, members []protocol.Member, wantsRe
 				continue
 			}
 			t, refusal := l.Resolve(m.ID)
-			readsLog := wantsLog && c.Caller.Reads(l.ContentsOf(t))
+			isReadable := c.Caller.Reads(l.ContentsOf(t))
+			readsLog := wantsLog && isReadable
 			if m.ID == "" || refusal != nil || !readsLog && m.State != protocol.JobRuns {
 				continue
 			}
 
-			asked := askedMember{Member: m}
+			asked := askedMember{Member: m, isReadable: isReadable}
 			if hasFailedRun && t.Placement != nil {
 				asked.readOnlyData = ledger.FormatData(slices.DeleteFunc(slices.Clone(t.Placement.Data), func(d ledger.DataMount) bool { return d.Scratch }))
 			}
@@ -67,21 +69,20 @@ func (a *Explainer) addDetails(c *fleet.Call, members []protocol.Member, wantsRe
 
 // askHolder is addDetails for the members on one node. A node that is late adds nothing.
 func (a *Explainer) askHolder(ctx context.Context, node string, members []askedMember, wantsResults bool) {
-	var questions, told []local.MemberDetails
+	var questions []local.MemberDetails
 	for _, m := range members {
 		questions = append(questions, m.question)
 	}
-	query := url.Values{protocol.QueryResults: {strconv.FormatBool(wantsResults)}}
-	answer, err := a.Request(ctx, wire.Post, node, local.PathMembers, query, wire.Raw(questions))
-	if err != nil || json.Unmarshal(answer.Body.Bytes(), &told) != nil || len(told) != len(members) {
-		return
-	}
 
-	for i, details := range told {
+	for i, details := range a.askMembers(ctx, node, questions, wantsResults) {
 		m := members[i]
 		m.LastLine = details.LastLine
 		if m.State == protocol.JobRuns {
 			m.PeakMemory, m.PeakGPUMemory = details.Peak.Memory, details.Peak.GPUMemory
+			setWork(m.Member, details.Work)
+			if details.Recent != nil && m.isReadable {
+				m.Limit = details.Recent.Limit
+			}
 		}
 		if details.HasComplaint {
 			m.ReadOnlyData = m.readOnlyData
@@ -90,6 +91,16 @@ func (a *Explainer) askHolder(ctx context.Context, node string, members []askedM
 			m.Metrics, m.IsUnread = details.Metrics, m.IsUnread && !details.IsRead
 		}
 	}
+}
+
+// askMembers returns a node's answer to each question, or nil.
+func (a *Explainer) askMembers(ctx context.Context, node string, questions []local.MemberDetails, wantsResults bool) (told []local.MemberDetails) {
+	query := url.Values{protocol.QueryResults: {strconv.FormatBool(wantsResults)}}
+	answer, err := a.Request(ctx, wire.Post, node, local.PathMembers, query, wire.Raw(questions))
+	if err != nil || json.Unmarshal(answer.Body.Bytes(), &told) != nil || len(told) != len(questions) {
+		return nil
+	}
+	return told
 }
 
 // explainReadOnlyData returns a sentence if a member has failed with a complaint about read-only files, and otherwise "".

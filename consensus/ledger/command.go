@@ -133,6 +133,7 @@ type Command struct {
 	MovePoint       *MovePoint       `json:"movePoint,omitempty"`
 
 	ReportKill       *ReportKill       `json:"reportKill,omitempty"`
+	ReportUnused     *ReportUnused     `json:"reportUnused,omitempty"`
 	Miss             *Miss             `json:"miss,omitempty"`
 	Adopt            *Adopt            `json:"adopt,omitempty"`
 	SettleLostImages *SettleLostImages `json:"settleLostImages,omitempty"`

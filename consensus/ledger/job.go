@@ -72,8 +72,9 @@ type End struct {
 	At    time.Time `json:"at"`
 	// Starved says that the kernel has killed a process of a job's member at the memory limit, although the code is 0. Only
 	// ends from before level 36 have it, which count as successes. Later ones have CauseMemory.
-	Starved bool `json:"starved,omitempty"`
-	Peak    Peak `json:"peak,omitzero"` // of a job's member
+	Starved bool  `json:"starved,omitempty"`
+	Peak    Peak  `json:"peak,omitzero"`  // of a job's member
+	Work    *Work `json:"work,omitempty"` // likewise
 	// FullDisk is the name of the host if its disk was full when the run failed. The ledger sets it: see [Ledger.BlameDisk].
 	FullDisk string `json:"fullDisk,omitempty"`
 	// Limit is the job's TimeLimit, and Spent how much of it is used with this run, by the holder's clock.

@@ -286,7 +286,7 @@ func (d *driver) sample(v device, gpu *GPU) nvml.Return {
 	if ok(ret) {
 		gpu.Temperature = int(degrees)
 	}
-	gpu.Processes = d.processes(v, gpu.Utilization)
+	gpu.Processes, gpu.HidesProcesses = d.processes(v, gpu.Utilization)
 	if v.whole == nil {
 		d.sampleSharing(v, gpu)
 		d.attribute(v, gpu)

@@ -48,7 +48,7 @@ func TestAnOldDriverYieldsThePlainReadings(t *testing.T) {
 		"nvmlDeviceGetName", "nvmlDeviceGetMemoryInfo", "nvmlDeviceGetTemperature")
 	want := GPU{
 		UUID: "GPU-a", Index: "0", Model: "TITAN Xp", NUMA: Unread, Memory: 12 << 30, Used: 1,
-		Utilization: Unread, Temperature: 70, Power: Unread,
+		Utilization: Unread, Temperature: 70, Power: Unread, HidesProcesses: true,
 	}
 	if r := look(t, lib, "", ""); len(r.GPUs) != 2 || !reflect.DeepEqual(r.GPUs[0], want) || r.Error != "" || r.Driver+r.CUDA != "" {
 		t.Errorf("found %+v, want %+v", r, want)
@@ -286,5 +286,13 @@ func TestTheNUMANodeIsTheKernelsOrElseTheDrivers(t *testing.T) {
 		if got := look(t, host(gpu), "", sys).GPUs[0].NUMA; got != c.want {
 			t.Errorf("%s: node %d, want %d", c.name, got, c.want)
 		}
+	}
+}
+
+func TestAProcessOfAnotherNamespaceIsKnownToBeMissing(t *testing.T) {
+	idle, busy := titan("GPU-a", 0, nvml.SUCCESS), titan("GPU-b", 1, nvml.SUCCESS)
+	running(busy, nvml.ProcessInfo{Pid: 9})
+	if r := look(t, host(idle, busy), t.TempDir(), ""); r.GPUs[0].HidesProcesses || !r.GPUs[1].HidesProcesses {
+		t.Errorf("found %+v", r)
 	}
 }

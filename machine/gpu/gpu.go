@@ -57,6 +57,8 @@ type GPU struct {
 	Power       int `json:"power"`
 	// Processes are those that use the GPU, sorted by PID.
 	Processes []Process `json:"processes,omitempty"`
+	// HidesProcesses says that there may be others: the driver lists none, or names one that this machine's /proc lacks.
+	HidesProcesses bool `json:"hidesProcesses,omitempty"`
 	// ByProcess says that the driver has told which of them have worked.
 	ByProcess bool `json:"byProcess,omitempty"`
 	// Exclusive says that its compute mode admits one process or none, and Unified that its memory is the machine's.

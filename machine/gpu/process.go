@@ -16,10 +16,10 @@ import (
 )
 
 // processes returns the processes that use the GPU, sorted by PID. Those that have ended since the
-// driver listed them are left out.
-func (d *driver) processes(v device, utilization int) []Process {
+// driver listed them are left out. MayLack is as [GPU.HidesProcesses].
+func (d *driver) processes(v device, utilization int) (found []Process, mayLack bool) {
 	used, draws := map[int]Process{}, map[int]bool{}
-	for _, kind := range []struct {
+	for i, kind := range []struct {
 		function string
 		list     func() ([]nvml.ProcessInfo, nvml.Return)
 		graphics bool
@@ -30,6 +30,7 @@ func (d *driver) processes(v device, utilization int) []Process {
 	} {
 		some, ret := ask(d, kind.function, v.index, kind.list)
 		if ret != nvml.SUCCESS {
+			mayLack = mayLack || i == 0 // many drivers lack the other lists
 			continue
 		}
 		for _, p := range some {
@@ -40,7 +41,6 @@ func (d *driver) processes(v device, utilization int) []Process {
 			used[int(p.Pid)], draws[int(p.Pid)] = now, kind.graphics // the last kind
 		}
 	}
-	var found []Process
 	for _, pid := range slices.Sorted(maps.Keys(used)) {
 		if p, ok := d.procs.process(pid); ok {
 			p.Memory, p.Graphics = used[pid].Memory, used[pid].Graphics
@@ -48,7 +48,7 @@ func (d *driver) processes(v device, utilization int) []Process {
 		}
 	}
 	markDesktops(found, draws, utilization)
-	return found
+	return found, mayLack || len(found) < len(used)
 }
 
 // procs looks up processes in the host's /proc.

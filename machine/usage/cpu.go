@@ -17,6 +17,8 @@ type cpuWatch struct {
 	credit time.Duration
 	// active is the time of the last reading that showed work, or that showed nothing.
 	active time.Time
+	// moved is the time of the last reading that showed any CPU time at all since the one before.
+	moved time.Time
 }
 
 // note takes a reading.
@@ -29,6 +31,9 @@ func (w *cpuWatch) note(used time.Duration, err error, now time.Time) {
 	if w.read.IsZero() || used < w.used || credit <= 0 {
 		w.active, credit = now, 0
 	}
+	if !w.read.IsZero() && used != w.used {
+		w.moved = now
+	}
 	w.read, w.used, w.credit = now, used, min(credit, maxCredit)
 }
 
@@ -39,3 +44,6 @@ func (w *cpuWatch) lastActive(now time.Time) time.Time {
 	}
 	return w.active
 }
+
+// isWorking reports whether the latest reading shows work.
+func (w *cpuWatch) isWorking() bool { return w.used > 0 && !w.read.After(w.active) }

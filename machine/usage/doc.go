@@ -1,6 +1,6 @@
 // Package usage knows for how long each container of this host has done no work: [Meter.Activities] is the one answer
 // to that. It also counts who held the GPUs, how much they worked, and who waited in the queue, and keeps these sums for a year.
-// While a member of a job runs, it keeps the peaks of its memory.
+// While a member of a job runs, it keeps the peaks of its memory, how much its GPUs work, and what holds them back.
 //
 // Package agent runs a [Meter]. Package api asks the meters of all hosts the same [Query] and adds
 // up their rows. A meter also keeps copies of the days of other meters, so that the hours of a host

@@ -114,11 +114,15 @@ func modelName(model string) string { return strings.TrimPrefix(model, "NVIDIA "
 
 // Utilization returns in how many percent of the latest sample a kernel ran, for a share one of its own, if that is known.
 func (g *GPU) Utilization() (percent int, known bool) {
-	if g.Reading == nil || g.Reading.Utilization == gpu.Unread {
+	return utilization(g.id, !g.Share.IsZero(), g.Reading)
+}
+
+func utilization(container string, shares bool, reading *gpu.GPU) (percent int, known bool) {
+	if reading == nil || reading.Utilization == gpu.Unread {
 		return 0, false
 	}
-	if !g.Share.IsZero() {
-		return min(g.Reading.UtilizationOf(g.id), 100), true
+	if shares {
+		return min(reading.UtilizationOf(container), 100), true
 	}
-	return min(g.Reading.Utilization, 100), true
+	return min(reading.Utilization, 100), true
 }

@@ -9,9 +9,10 @@ import (
 	"ddocker/machine/gpu"
 )
 
-// peakWatch has the peaks of one run of a job's member.
+// peakWatch has the peaks and the work of one run of a job's member.
 type peakWatch struct {
 	ledger.Peak
+	work     workWatch
 	followed bool // a goroutine reads its memory
 	starved  bool // the kernel has killed one of its processes
 }
@@ -48,6 +49,13 @@ func (w *watch) followMemory(ctx context.Context, run *engine.Run, peak *peakWat
 			peak.Memory = max(peak.Memory, bytes)
 			peak.starved = peak.starved || starved
 		})
+
+		// The control group is about to go, with the CPU time since the last look.
+		if used, err := w.engine.CPUTime(run); err == nil {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			peak.work.cpu = max(peak.work.cpu, used)
+		}
 	})
 }
 

@@ -1,6 +1,7 @@
 package usage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -40,6 +41,7 @@ type Engine interface {
 	FindRun(ctx context.Context, container string) (*engine.Run, error)
 	CPUTime(*engine.Run) (time.Duration, error)
 	TreeTimes(*engine.Run) engine.TreeTimes
+	Threads(*engine.Run) map[int]engine.Thread
 	LastKey(*engine.Run) time.Time
 	FollowMemory(ctx context.Context, run *engine.Run, needed func(bytes int64, starved bool))
 }
@@ -65,10 +67,11 @@ type watch struct {
 	silent   bool // the engine has not answered the last ping
 }
 
-// tenure is what a container holds of the GPUs.
+// tenure is what a container holds of the GPUs and cores.
 type tenure struct {
 	gpus   []string
-	shares bool // it has a share of its one GPU
+	shares bool    // it has a share of its one GPU
+	cores  float64 // how many it may use; 0 for any
 }
 
 // holder is a container of the cluster that has its place on this host.
@@ -108,6 +111,7 @@ func (w *watch) Watch(ctx context.Context) {
 		w.mu.Lock()
 		w.gpuWatch.sample(gpus)
 		w.look(placed, gpus, w.restingAge())
+		w.sampleWork(gpus)
 		w.mu.Unlock()
 	}
 }
@@ -171,8 +175,9 @@ func (w *watch) follow(placed []*ledger.Placement) {
 		}
 		h := before[p.Container]
 		if h == nil || !slices.Equal(h.gpus, p.Grant.GPUs) {
-			h = newHolder(tenure{p.Grant.GPUs, !p.Grant.Share.IsZero()}, p.Job != nil)
+			h = newHolder(tenure{gpus: p.Grant.GPUs, shares: !p.Grant.Share.IsZero()}, p.Job != nil)
 		}
+		h.cores = cmp.Or(float64(p.Grant.Cores.Count()), float64(p.Grant.MilliCPU)/1000)
 		w.holders[p.Container] = h
 	}
 }
@@ -283,6 +288,10 @@ func (w *watch) Notice(e engine.Event) {
 		w.noticeExec(e.ID, command)
 		return
 	}
+	if e.Action == "pause" || e.Action == "unpause" {
+		w.noticePause(e.ID, e.Action == "pause")
+		return
+	}
 	if e.Kind != "container" || e.Action != "start" && e.Action != "die" {
 		return
 	}
@@ -295,7 +304,11 @@ func (w *watch) Notice(e engine.Event) {
 	case e.Action == "die":
 		w.holders[e.ID] = &holder{tenure: h.tenure, since: h.since, peak: h.peak, hasDied: true, due: time.Now().Add(inspectEvery)}
 	default:
-		w.holders[e.ID] = newHolder(h.tenure, h.peak != nil)
+		h = newHolder(h.tenure, h.peak != nil)
+		if h.peak != nil {
+			h.peak.work.noteStart(h.gpus, &w.gpuWatch)
+		}
+		w.holders[e.ID] = h
 		w.wakeInspector()
 	}
 }
@@ -325,6 +338,18 @@ func (w *watch) Touch(container string) {
 	if h := w.holders[container]; h != nil {
 		h.touched = time.Now()
 	}
+}
+
+// DescribeRun reports whether a container of the cluster runs, and whether any of its code may have run in the last seconds.
+func (w *watch) DescribeRun(container string) (runs, isActive bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	h := w.holders[container]
+	if h == nil || h.run == nil {
+		return false, false
+	}
+	used, err := w.engine.CPUTime(h.run)
+	return true, err != nil || used != h.cpu.used || time.Since(h.cpu.moved) < 2*lookEvery
 }
 
 // idle is the one answer to how long a container has done no work. The caller must hold mu.

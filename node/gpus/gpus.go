@@ -326,10 +326,12 @@ func (n *Inventory) Unusable(uuids []string) ledger.Sentence {
 // Run tests how the engine gives GPUs to containers, and reports changes of the GPUs to the
 // cluster, until ctx ends.
 func (n *Inventory) Run(ctx context.Context) {
+	var unused map[string]bool
 	for {
 		n.watchSpecification()
 		n.tryGPUs()
 		n.Report(ctx)
+		unused = n.reportUnused(unused)
 		if n.plugs() {
 			n.Kick()
 		}

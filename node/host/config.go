@@ -122,7 +122,7 @@ type Spreading struct {
 }
 
 // Config identifies a node, and connects it to the rest of the agent. All fields are needed, except
-// Peak, Started, Watching, Missed, Event, Leads, Formers, Admit and Crash.
+// Peak, Work, ListUnused, Started, Watching, Missed, Event, Leads, Formers, Admit and Crash.
 type Config struct {
 	ID, Name string
 	// Address is host:port of the node's one port, as others reach it.
@@ -139,6 +139,9 @@ type Config struct {
 	Machine Machine
 	// Peak returns the peaks of a job's member that still has its place.
 	Peak func(container string) ledger.Peak
+	// Work returns how much that member has computed. ListUnused returns the members whose owners should hear of an unused GPU.
+	Work       func(container string) (whole, recent *ledger.Work)
+	ListUnused func() (containers []string)
 	// IsStarved reports whether the kernel has killed a process of that member for memory. It may be nil.
 	IsStarved func(container string) bool
 	// IsShuttingDown reports whether the machine is being shut down. It may be nil.

@@ -28,6 +28,9 @@ func (n *Runners) rest(r *runner, l *Look) error {
 	if p.Job != nil && n.Cfg.Peak != nil {
 		end.Peak = n.Cfg.Peak(p.Container)
 	}
+	if p.Job != nil && n.Cfg.Work != nil {
+		end.Work, _ = n.Cfg.Work(p.Container)
+	}
 	if p.Rests() {
 		return n.giveBack(p, "", end)
 	}

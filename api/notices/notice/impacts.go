@@ -10,21 +10,23 @@ import (
 	"ddocker/protocol/advice"
 )
 
-// listImpacts tells users what the commands of others have done to their things.
+// listImpacts tells users what the commands of others have done to their things, and what hosts have reported about them.
 func listImpacts(l *ledger.Ledger, r Reader) (list []Notice) {
 	for _, impact := range l.Impacts() {
 		if !r.Gets(impact.To) || len(impact.Things) == 0 {
 			continue
 		}
-		event := protocol.NoticeChanged
+		n := Notice{Event: protocol.NoticeChanged, At: impact.At, User: impact.To, Text: tellImpact(&impact)}
 		switch impact.Change {
 		case protocol.ChangeRemoved:
-			event = protocol.NoticeRemoved
+			n.Event = protocol.NoticeRemoved
 		case protocol.ChangeKilled:
-			event = protocol.NoticeFailed
+			n.Event = protocol.NoticeFailed
+		case protocol.ChangeGPUUnused:
+			n.Event, n.Container, n.Job = protocol.NoticeGPUUnused, impact.Things[0].Name, impact.Detail
 		}
-		topic := fmt.Sprintf("%s/%s/%d/%s", event, impact.Change, impact.Index, impact.To)
-		list = append(list, Notice{Topic: topic, Event: event, At: impact.At, User: impact.To, Text: tellImpact(&impact)})
+		n.Topic = fmt.Sprintf("%s/%s/%d/%s", n.Event, impact.Change, impact.Index, impact.To)
+		list = append(list, n)
 	}
 	return list
 }
@@ -58,6 +60,8 @@ func tellImpact(impact *ledger.Impact) Text {
 		return text
 	case protocol.ChangeKilled:
 		return say("host %s has killed your %s. See %s", by, things, advice.Command("ddocker why "+first.Name))
+	case protocol.ChangeGPUUnused:
+		return say("job %s holds a GPU that it has not used in %s of computing. See %s", impact.Detail, sayLength(ledger.UnusedAfter), advice.Command("ddocker why "+first.Name))
 	case protocol.ChangeReadable:
 		return say("after a change by %s, %s can read your %s", by, cmp.Or(impact.User, "every user"), things)
 	default:

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"net/url"
 	"slices"
@@ -64,9 +65,9 @@ func NewWhy(a *command.App) *cobra.Command {
 		Use:   "why [OPTIONS] [NAME]",
 		Short: "Explain why a container is queued, or where a new one could run",
 		Long: "Explain why a container is queued, why it failed, where it runs, and whether it would fail\n" +
-			"over. For a job, explain its first queued member, or else a failed one. Without a name, say\n" +
-			"where a new container with the given options of \"ddocker create\" could run. Nothing is\n" +
-			"created.\n\n" +
+			"over. For a job, explain its first queued member, or else a failed one, and what holds its\n" +
+			"GPUs back. Without a name, say where a new container with the given options of\n" +
+			"\"ddocker create\" could run. Nothing is created.\n\n" +
 			"A row for each host shows what is free, what is lacking, which containers hold it, and the\n" +
 			"estimated start. The last line is the smallest change with which the container would run now.\n" +
 			"In a cluster with limits, the answer also says which containers can be preempted, and when.\n\n" +
@@ -114,7 +115,7 @@ func runWhy(ctx context.Context, a *command.App, o *CreateOptions, l table.Listi
 	} else {
 		err = cluster.OnContainerOrJob(ctx, names[0], func() error { return explain(names[0]) }, func(j *protocol.Job) error {
 			job = j
-			return explain(chooseTellingMember(j))
+			return explainJob(ctx, cluster, j, &x)
 		})
 	}
 	if err != nil {
@@ -123,14 +124,42 @@ func runWhy(ctx context.Context, a *command.App, o *CreateOptions, l table.Listi
 	return writeWhy(a, &x, job, l)
 }
 
-// chooseTellingMember returns the member that someone most likely means who asks why about a job.
-func chooseTellingMember(job *protocol.Job) string {
-	for _, state := range []protocol.JobState{protocol.JobWaits, protocol.JobFailed, protocol.JobRuns} {
-		if names := job.ListMembers(state); len(names) > 0 {
-			return names[0]
+// explainJob explains the member that someone most likely means who asks why about a job. It adds what holds back the slowest.
+func explainJob(ctx context.Context, cluster *apiclient.Connection, job *protocol.Job, x *protocol.Explanation) error {
+	members := job.Members
+	if job.Runs > 0 {
+		detailed, err := cluster.AskJob(ctx, job.Name, url.Values{protocol.QueryDetails: {"1"}})
+		if err != nil {
+			return err
+		}
+		members = detailed.Members
+	}
+
+	slowest := findSlowestMember(members)
+	telling := slices.Concat(job.ListMembers(protocol.JobWaits), job.ListMembers(protocol.JobFailed), []string{slowest},
+		job.ListMembers(protocol.JobRuns), []string{job.Members[0].Name})
+	name := cmp.Or(telling...)
+	if err := cluster.Get(ctx, protocol.FillPath(protocol.PathWhy, name), nil, x); err != nil || slowest == "" || slowest == name {
+		return err
+	}
+
+	var slow protocol.Explanation
+	err := cluster.Get(ctx, protocol.FillPath(protocol.PathWhy, slowest), nil, &slow)
+	if slow.Work != "" {
+		x.Says += fmt.Sprintf(" The job's slowest member is %s. %s", slowest, slow.Work)
+	}
+	return err
+}
+
+// findSlowestMember returns the name of the member whose GPUs have worked least, of those that something holds back, or "".
+func findSlowestMember(members []protocol.Member) (name string) {
+	least := math.Inf(1)
+	for _, m := range members {
+		if worked, _ := m.GPUWorkedRatio.Mean(); m.Limit != "" && worked < least {
+			name, least = m.Name, worked
 		}
 	}
-	return job.Members[0].Name
+	return name
 }
 
 // WhyNew asks the cluster where a container with these options could run, and stores the answer in x.

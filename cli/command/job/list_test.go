@@ -38,7 +38,7 @@ lr-5   lr=5     stopped   h1     -       -
 	g.Runs(t, "", "jobs", "-q").Wants(t, 0, "lr\nold\nnew\nhis\n")
 	g.Runs(t, "", "jobs", "new", "--format", "json").Wants(t, 0,
 		`{"Name":"new","ID":"","Host":"-","Index":0,"Values":"-","State":"failed","ExitCode":3,"Retried":0,"Time":"-","Note":"-","Job":"new","User":"ann",`+
-			`"FullID":"","SweptValues":{},"IsQueued":false,"IsRunning":false,"HasFailed":true,"IsOutOfMemory":false,"HasTimedOut":false,"StartedTime":null,"EndedTime":null,"RunSeconds":null,"PeakMemory":"-","PeakGPUMemory":"-","LastLine":"","PeakMemoryBytes":null,"PeakGPUMemoryBytes":null,`+
+			`"FullID":"","SweptValues":{},"IsQueued":false,"IsRunning":false,"HasFailed":true,"IsOutOfMemory":false,"HasTimedOut":false,"StartedTime":null,"EndedTime":null,"RunSeconds":null,"PeakMemory":"-","PeakGPUMemory":"-","LastLine":"","PeakMemoryBytes":null,"PeakGPUMemoryBytes":null,"AtWork":"-","GPUWorkedRatio":null,"CPUSeconds":null,"Limit":"",`+
 			`"PreemptReasons":[],"PreemptTime":null,"IsPreempted":false,"IdleSinceTime":null,"TimeLimitTime":null,"KeptUntilTime":null}`+"\n")
 	g.Runs(t, "", "jobs", "lr", "--format", "{{if .HasFailed}}{{.Host}} {{.ExitCode}} {{.IsOutOfMemory}} {{.SweptValues.lr}}{{end}}").Wants(t, 0, "\nh2 137 true 2\n\n\n\n")
 	g.Runs(t, "", "jobs", "wait", "--format", "{{.ExitCode}} {{.HasSucceeded}} {{len .Members}}", "new", "old").Wants(t, 3, "3 false 1\n0 true 1\n", "new: 1 failed")

@@ -28,7 +28,7 @@ import (
 	"ddocker/protocol"
 )
 
-// ExtendLogs lets docker's logs take the name of a job, and show the progress bars of a member.
+// ExtendLogs lets docker's logs take the name of a job, and show progress bars.
 func ExtendLogs(a *command.App, c *cobra.Command) {
 	run := c.RunE
 	if c.Name() != "logs" || run == nil {
@@ -45,7 +45,11 @@ func ExtendLogs(a *command.App, c *cobra.Command) {
 		o := container.LogsOptions{Timestamps: text("timestamps") == "true", Follow: text("follow") == "true", Since: text("since"), Until: text("until"), Tail: text("tail")}
 		onContainer := func() error {
 			if !o.Follow || o.Timestamps || text("details") == "true" || !cluster.IsMember(ctx, args[0]) {
-				return run(c, args)
+				err := run(c, args)
+				if err == nil && wantsBars(o) {
+					showContainerBars(ctx, a, cluster, args[0])
+				}
+				return err
 			}
 			log := newFollower(a, cluster).logOf(args[0])
 			return copyLog(ctx, cluster, args[0], log.resume("", o), log.stdout, log.stderr)
@@ -77,6 +81,9 @@ func showJobLogs(ctx context.Context, a *command.App, cluster *apiclient.Connect
 				log.stdout.at = log.asked // the lines that were left out must not come later
 			}
 		}
+	}
+	if !follows && wantsBars(o) {
+		showJobBars(ctx, a, cluster, job)
 	}
 	if follows {
 		if err := f.checkRead(job); err != nil {

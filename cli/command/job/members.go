@@ -42,6 +42,10 @@ type memberRow struct {
 	RunSeconds                                    *float64
 	PeakMemory, PeakGPUMemory, LastLine           string
 	PeakMemoryBytes, PeakGPUMemoryBytes           *int64
+	AtWork                                        string
+	GPUWorkedRatio                                protocol.WorkedRatios
+	CPUSeconds                                    *float64
+	Limit                                         protocol.Limit
 	Blocked                                       *protocol.Blocked `json:",omitempty"`
 	NeedsHelp                                     bool              `json:",omitempty"`
 	table.PreemptionFields
@@ -58,6 +62,9 @@ func (r memberRow) WholeNote() string {
 	}
 	if r.PeakGPUMemoryBytes != nil {
 		peaks = append(peaks, "peak GPU memory "+r.PeakGPUMemory)
+	}
+	if _, known := r.GPUWorkedRatio.Mean(); known {
+		peaks = append(peaks, "at work "+r.AtWork)
 	}
 	return r.noteWith(peaks...)
 }
@@ -92,6 +99,10 @@ func newMemberRows(job *protocol.Job, w queuetext.Words) []memberRow {
 		}
 		row.PeakMemory, row.PeakMemoryBytes = describePeak(m.PeakMemory)
 		row.PeakGPUMemory, row.PeakGPUMemoryBytes = describePeak(m.PeakGPUMemory)
+		row.AtWork, row.GPUWorkedRatio, row.Limit = m.GPUWorkedRatio.Percent(), m.GPUWorkedRatio, m.Limit
+		if m.CPUSeconds > 0 {
+			row.CPUSeconds = &m.CPUSeconds
+		}
 		switch {
 		case row.IsQueued:
 			row.Host = "-" // it may run on any
@@ -128,13 +139,14 @@ func layOutMembers() table.Layout {
 		Quiet:   "{{.Name}}",
 		Titles: table.Titles{"Name": "NAME", "ID": "CONTAINER ID", "Host": "HOST", "Index": "INDEX", "Values": "VALUES", "State": "STATE",
 			"ExitCode": "EXIT CODE", "Retried": "RETRIED", "Time": "TIME", "Note": "NOTE", "WholeNote": "NOTE",
-			"PeakMemory": "PEAK MEM", "PeakGPUMemory": "PEAK GPU", "LastLine": "LAST LINE"},
+			"AtWork": "AT WORK", "CPUSeconds": "CPU SECONDS", "Limit": "LIMIT", "PeakMemory": "PEAK MEM", "PeakGPUMemory": "PEAK GPU", "LastLine": "LAST LINE"},
 		Screen: []table.Column{
 			{Title: "NAME", Cell: "{{.Name}}"},
 			{Title: "VALUES", Cell: "{{.Values}}", Optional: true, Cut: 28},
 			{Title: "STATE", Cell: "{{.State}}"},
 			{Title: "HOST", Cell: "{{.Host}}", Drop: 1},
 			{Title: "TIME", Cell: "{{.Time}}", Drop: 2},
+			{Title: "AT WORK", Cell: "{{.AtWork}}", Optional: true},
 			{Title: "PEAK MEM", Cell: "{{.PeakMemory}}", Optional: true},
 			{Title: "PEAK GPU", Cell: "{{.PeakGPUMemory}}", Optional: true},
 			{Title: "NOTE", Cell: "{{.NoteAndLine}}", Optional: true, Prose: true, IsAbridged: true},

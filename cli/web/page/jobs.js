@@ -5,6 +5,7 @@ import { standingLine } from './keep.js';
 import { badge, clock, count, facts, memory, nameState, person, since, sum } from './parts.js';
 import { findClosest } from './standing.js';
 import { recent, state } from './state.js';
+import { describeWork } from './why.js';
 
 const words = { waits: 'waiting', runs: 'running', done: 'done', failed: 'failed', stopped: 'stopped', incomplete: 'incomplete' };
 const blocked = job => job.BlockedMembers ?? 0;
@@ -68,11 +69,11 @@ export function asContainer(job, member) {
   const placed = member.State === 'runs' && host.Containers.find(c => c.Name === member.Name);
   const hasTrouble = member.State === 'failed' || member.OutOfMemory || member.Blocked || member.NeedsHelp;
   const time = member.State !== 'waits' && (member.Ended ? 'ended ' + clock(member.Ended) : member.Started && 'for ' + since(member.Started));
-  const { LastLine, PeakMemory, PeakGPUMemory } = askDetails(job, member);
+  const { LastLine, PeakMemory, PeakGPUMemory, GPUWorkedRatio, Limit } = askDetails(job, member);
   return {
     Type: '', ...placed, Name: member.Name, ID: member.ID, Owner: job.User, Job: job.Name, host, job, member,
     State: ['starting', 'paused', 'unknown'].includes(placed?.State) ? placed.State : words[member.State],
-    Status: facts(time, member.Retried && 'retried ' + count(member.Retried, 'time'), !hasTrouble && member.Why,
+    Status: facts(time, member.Retried && 'retried ' + count(member.Retried, 'time'), !hasTrouble && member.Why, describeWork(GPUWorkedRatio, Limit),
       PeakMemory && 'peak memory ' + memory(PeakMemory), PeakGPUMemory && 'peak GPU memory ' + memory(PeakGPUMemory)),
     Why: hasTrouble && member.Why, LastLine,
     Standing: (placed || member).Standing,

@@ -7,6 +7,7 @@ import { empty, facts, folder, nameState, problem, section } from './parts.js';
 import { askRecords, recordSection } from './record.js';
 import { showResults } from './results.js';
 import { readsJob, redraw, state } from './state.js';
+import { explainWork } from './why.js';
 
 const shortList = 50; // rows before "Show all"
 
@@ -43,7 +44,8 @@ export function jobPage(name = 'without a name', memberName, tab) {
     const privacy = empty(`The logs, results and files of ${name} are private. ${job.User} can share them with "ddocker jobs share ${name}".`);
     if (!one) return [problem(error), h('ul.rows.panel', jobRow(job, { opens: false })), readsJob(value) ? outcome(value) : privacy, list(job, value.Members)];
     shown ??= showContainer(one, tab, () => findMember(name, one));
-    return [problem(error), isSweep && h('p', h('a', { href: '#/job/' + name }, 'All members of ' + name)), shown.view()];
+    return [problem(error), isSweep && h('p', h('a', { href: '#/job/' + name }, 'All members of ' + name)),
+      explainWork(value.Members.find(m => m.Name === one)), shown.view()];
   }
 
   return { title: memberName ?? name, view, leave: () => shown?.leave() };

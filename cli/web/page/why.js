@@ -1,7 +1,23 @@
 // An answer of "ddocker why".
 import { h } from './dom.js';
-import { facts, room } from './parts.js';
+import { facts, room, sum } from './parts.js';
 import { describeProspect, describeTime, note } from './standing.js';
+import { recent } from './state.js';
+
+const limits = { unused: 'a GPU is unused', files: 'waits for files', cores: 'too few cores', thread: 'one busy thread', waiting: 'mostly waits' };
+
+// describeWork returns how much the GPUs of a member have worked and what holds them back, as far as that is known.
+export function describeWork(ratios, limit) {
+  const known = ratios?.filter(ratio => ratio !== null) ?? [];
+  return known.length > 0 && `at work ${Math.round(100 * sum(known, ratio => ratio) / known.length)}%` + (limit ? ` (${limits[limit]})` : '');
+}
+
+// explainWork has the same in sentences, with advice. The member may be undefined.
+export function explainWork(member) {
+  const hasWorked = member?.ID && (member.State === 'runs' || member.Limit);
+  const says = hasWorked && recent('/ddocker/why/' + member.ID, 15).value?.Work;
+  return says && h('p.soft', says);
+}
 
 export function explanation(x) {
   const inWay = w => facts(w.Name ? w.Name + (w.User && ` (${w.User})`) : 'a container of ' + w.User,
