@@ -158,7 +158,7 @@ var all = []any{
 	protocol.DataUpdated{},
 	protocol.DatasetFile{},
 	protocol.MountedInput{},
-	protocol.MemberRun{},
+	protocol.MemberRun{}, protocol.RunResources{}, protocol.Attempt{}, protocol.Submission{}, protocol.Flag{},
 	protocol.Record{},
 	protocol.RecordInput{},
 	protocol.MemberConfig{},

@@ -42,6 +42,19 @@ const CodeDir = "/workspace"
 // had changes. It is empty outside git.
 const LabelCodeCommit = "ddocker.code.commit"
 
+// LabelCodeDigest is on such an image, too. It identifies the directory's names, modes and contents, whoever has sent it.
+const LabelCodeDigest = "ddocker.code.digest"
+
+// LabelCodeEnvironment has the name of the environment below the directory, or is empty. Unlike [LabelCodeBase], it follows new code.
+const LabelCodeEnvironment = "ddocker.code.environment"
+
+// PathMemberCode answers with the directory that was sent for a member, as a tar. For the reader of a shared job, credentials are
+// empty files with the PAX record [PAXPrivate].
+const PathMemberCode = "/ddocker/containers/{}/code"
+
+// PAXPrivate marks an entry of [PathMemberCode] whose content is left out.
+const PAXPrivate = "DDOCKER.private"
+
 // SuffixDirty ends a [LabelCodeCommit].
 const SuffixDirty = "-dirty"
 

@@ -21,10 +21,22 @@ type MemberRun struct {
 	Host           string        `json:",omitempty"`
 	GPUs           []string      `json:",omitempty"` // the model of each
 	Inputs         []RecordInput `json:",omitempty"`
+	// Sources has for the path of each input that still exists how the caller names that version, such as ann/mnist@2.
+	Sources   map[string]string `json:",omitempty"`
+	User      string            `json:",omitempty"` // its owner at that time
+	Resources RunResources      `json:",omitzero"`
+	IsResized bool              `json:",omitempty"` // since its submit
 }
 
-// Record says what has made a member's results. It has no variables and no secrets. Scripts read it, so its fields only grow,
-// and the first ones keep their order.
+// RunResources are what a run has asked for, beside its GPUs. Zero means no limit, or no share.
+type RunResources struct {
+	Cores         float64 `json:",omitempty"`
+	MemoryBytes   int64   `json:",omitempty"`
+	GPUShareBytes int64   `json:",omitempty"`
+}
+
+// Record says what has made a member's results. It has no secrets. Scripts read it, so its fields only grow, and the first
+// ones keep their order.
 type Record struct {
 	Name, Job              string
 	Index                  int
@@ -48,6 +60,16 @@ type Record struct {
 	// Packages has the installed versions by name, for a job with --packages.
 	Packages map[string]string `json:",omitempty"`
 
+	// Code is a digest of the files that were sent, and Environment the name of the image that --packages has made.
+	Code, Environment string       `json:",omitempty"`
+	WorkingDir        string       `json:",omitempty"`
+	Resources         RunResources `json:",omitzero"`
+	// Variables are those that the submit has named. A value is [HiddenValue] if it looks like a secret, or is another user's.
+	Variables map[string]string `json:",omitempty"`
+	// RunSeconds is the time of all Attempts that have ended.
+	Attempts   []Attempt `json:",omitempty"`
+	RunSeconds float64   `json:",omitempty"`
+
 	// GPUWorkedRatio, CPUSeconds and Limit are as in [Member].
 	GPUWorkedRatio WorkedRatios `json:",omitempty"`
 	CPUSeconds     float64      `json:",omitempty"`
@@ -59,7 +81,7 @@ type RecordInput struct{ Dataset, Path string }
 
 // MemberConfig is the part of the Config in a member's inspection that its [Record] needs.
 type MemberConfig struct {
-	Image                string
+	Image, WorkingDir    string
 	Entrypoint, Cmd, Env []string
 	Labels               map[string]string
 }
@@ -67,8 +89,8 @@ type MemberConfig struct {
 // MPIWrapper is the last of the four words that a member with [LabelJobMPI] has before the user's entrypoint: sh -c SCRIPT NAME.
 const MPIWrapper = "ddocker-mpi"
 
-// hiddenValue stands for a secret in a command. An inspection has it for each variable that the caller may not read.
-const hiddenValue = "***"
+// HiddenValue stands for a secret in a command. An inspection has it for each variable that the caller may not read.
+const HiddenValue = "***"
 
 // NewRecord returns the record of a member of a job that was asked with [QueryRuns]. Config is nil if the member's host does
 // not answer. What is unknown then stays empty.
@@ -78,6 +100,7 @@ func NewRecord(job *Job, m *Member, config *MemberConfig) Record {
 	r := Record{
 		Name: m.Name, Job: job.Name, Index: m.Index, Values: maps.Collect(ParseValues(m.Values)), State: m.State, ExitCode: m.ExitCode,
 		Note: m.Why, Host: m.Host, StartedTime: m.Started, EndedTime: m.Ended, User: job.User,
+		Attempts: m.Attempts, RunSeconds: m.RunTime(time.Time{}).Seconds(),
 		GPUWorkedRatio: m.GPUWorkedRatio, CPUSeconds: m.CPUSeconds, Limit: m.Limit,
 	}
 	if job.Nodes > 0 {
@@ -86,14 +109,15 @@ func NewRecord(job *Job, m *Member, config *MemberConfig) Record {
 
 	if run := m.Run; run != nil {
 		r.SubmittedTime, r.Image, r.ImageID, r.Inputs, r.GPUs = run.Submitted, run.Image, run.ImageID, run.Inputs, run.GPUs
-		r.Host = cmp.Or(run.Host, m.Host)
+		r.Host, r.User, r.Resources = cmp.Or(run.Host, m.Host), cmp.Or(run.User, job.User), run.Resources
 	} else if config != nil {
 		r.Image = config.Image
 	}
 
 	var labels map[string]string
 	if config != nil {
-		labels, r.Command = config.Labels, config.listCommand()
+		labels, r.WorkingDir = config.Labels, config.WorkingDir
+		r.Command, r.Variables = config.listCommand(), config.listVariables()
 		r.readVariables(config.Env)
 	}
 
@@ -103,9 +127,14 @@ func NewRecord(job *Job, m *Member, config *MemberConfig) Record {
 		r.GitCommit, r.GitDirty = commit, &isDirty
 	}
 
+	// The image's ID stands for code that was sent before images had that label.
+	if strings.HasPrefix(r.Image, CodePrefix) && config != nil {
+		r.Code = cmp.Or(labels[LabelCodeDigest], r.ImageID)
+	}
+
 	submitted := FindSubmittedImage(r.Image, r.ImageID, labels)
-	r.Image, r.ImageID = submitted.Name, submitted.ID
-	if !submitted.HasPackages {
+	r.Image, r.ImageID, r.Environment = submitted.Name, submitted.ID, submitted.Environment
+	if r.Environment == "" {
 		r.Packages = nil
 	}
 	return r
@@ -116,7 +145,7 @@ func (r *Record) readVariables(env []string) {
 	for _, variable := range env {
 		name, value, _ := strings.Cut(variable, "=")
 		switch {
-		case value == hiddenValue:
+		case value == HiddenValue:
 		case name == VariableAttempt:
 			r.Attempt, _ = strconv.Atoi(value) // left out if a user has set something else
 		case name == VariableCommit:
@@ -138,23 +167,48 @@ func (c *MemberConfig) listCommand() []string {
 		words = words[1:]
 	}
 
+	secrets := c.listSecrets()
+	if slices.Contains(secrets, HiddenValue) { // any word may have the secret
+		return []string{HiddenValue}
+	}
+	for i, word := range words {
+		words[i] = hideSecrets(word, secrets)
+	}
+	return words
+}
+
+// listVariables returns the variables that the user has given, without the values of secrets. It is nil if there are none.
+func (c *MemberConfig) listVariables() map[string]string {
+	submission := FindSubmission(c.Env)
+	if submission == nil {
+		return nil
+	}
+
+	variables, secrets := submission.listVariables(c.Env), c.listSecrets()
+	if len(variables) == 0 {
+		return nil
+	}
+	for name, value := range variables {
+		variables[name] = hideSecrets(value, secrets)
+	}
+	return variables
+}
+
+// listSecrets returns the values of the secrets, the longest first, because one may contain another.
+func (c *MemberConfig) listSecrets() (secrets []string) {
 	names := strings.FieldsFunc(c.Labels[LabelSecrets], func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
-	var secrets []string
 	for _, variable := range c.Env {
 		if name, value, _ := strings.Cut(variable, "="); value != "" && slices.Contains(names, name) {
 			secrets = append(secrets, value)
 		}
 	}
-	if slices.Contains(secrets, hiddenValue) { // any word may have the secret
-		return []string{hiddenValue}
-	}
+	slices.SortFunc(secrets, func(a, b string) int { return len(b) - len(a) })
+	return secrets
+}
 
-	slices.SortFunc(secrets, func(a, b string) int { return len(b) - len(a) }) // a secret may contain another
-
+func hideSecrets(text string, secrets []string) string {
 	for _, secret := range secrets {
-		for i, word := range words {
-			words[i] = strings.ReplaceAll(word, secret, hiddenValue)
-		}
+		text = strings.ReplaceAll(text, secret, HiddenValue)
 	}
-	return words
+	return text
 }

@@ -145,6 +145,9 @@ type Member struct {
 	// Retried is how often the cluster has started it again after a failure.
 	Retried        int       `json:",omitempty"`
 	Started, Ended time.Time `json:",omitzero"`
+	// Attempts are its starts, oldest first. Unlisted is how long those before them have run: see [Member.RunTime].
+	Attempts []Attempt     `json:",omitempty"`
+	Unlisted time.Duration `json:",omitempty"`
 	// FailedOver is its latest failover, which is no retry.
 	FailedOver *FailedOver `json:",omitempty"`
 	// Standing has only Kept and Stop, unless [PathJob] is asked with "standing=1": then the hosts are asked, too.

@@ -1,6 +1,9 @@
 package protocol
 
-import "strings"
+import (
+	"cmp"
+	"strings"
+)
 
 // PackagesPrefix begins the names of environments: the images that --packages makes.
 const PackagesPrefix = "packages.ddocker/"
@@ -58,16 +61,16 @@ func IsGeneratedImage(name string) bool {
 // SubmittedImage is the image that a user has named for a container, without code and packages.
 type SubmittedImage struct {
 	Name, ID    string // both are empty for stored code without those labels
-	HasPackages bool
+	Environment string // the name of the image with its packages, if it has any
 }
 
 // FindSubmittedImage takes a container's image and labels. Labels count only for a generated image: any other has them by inheritance.
 func FindSubmittedImage(name, id string, labels map[string]string) SubmittedImage {
 	if strings.HasPrefix(name, CodePrefix) {
-		name, id = labels[LabelCodeBase], labels[LabelCodeBaseID]
+		name, id = cmp.Or(labels[LabelCodeEnvironment], labels[LabelCodeBase]), labels[LabelCodeBaseID]
 	}
 	if strings.HasPrefix(name, PackagesPrefix) && labels[LabelPackagesBase] != "" {
-		return SubmittedImage{labels[LabelPackagesBase], labels[LabelPackagesBaseID], true}
+		return SubmittedImage{labels[LabelPackagesBase], labels[LabelPackagesBaseID], name}
 	}
 	return SubmittedImage{Name: name, ID: id}
 }

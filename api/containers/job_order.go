@@ -3,15 +3,12 @@ package containers
 import (
 	"context"
 	"encoding/json"
-	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/docker/docker/api/types/container"
 
 	"ddocker/api/fleet"
-	"ddocker/api/images"
 	"ddocker/api/request"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
@@ -23,9 +20,6 @@ const maxJobBody = 16 << 10
 
 // previousPatience is how long a member waits for the member before it, whose create may have failed.
 const previousPatience = 3 * time.Second
-
-// passwordURL matches a URL with a password, as proxies and databases have.
-var passwordURL = regexp.MustCompile(`://[^/]*:[^/]*@`)
 
 // orderJob makes the order that of a job's member if its labels say so. Its body must be complete.
 func (a *Containers) orderJob(c *fleet.Call, spec *request.Spec, o *Order) error {
@@ -63,11 +57,7 @@ func (a *Containers) orderJob(c *fleet.Call, spec *request.Spec, o *Order) error
 			return err
 		}
 	}
-	secret := func(variable string) bool {
-		name, value, _ := strings.Cut(variable, "=")
-		return images.LooksSecret(name) || passwordURL.MatchString(value)
-	}
-	if len(o.body) <= maxJobBody && spec.Labels[protocol.LabelSecrets] == "" && !slices.ContainsFunc(body.Env, secret) {
+	if len(o.body) <= maxJobBody && spec.Labels[protocol.LabelSecrets] == "" && !slices.ContainsFunc(body.Env, protocol.MayHoldSecret) {
 		job.Body = string(o.body)
 	}
 	o.Reserve.Job, o.Reserve.Wait = job, true

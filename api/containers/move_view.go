@@ -234,7 +234,8 @@ func (a *Containers) movingRow(before *ledger.Placement, q *listQuery) (_ contai
 // label by which the container was created on another one.
 func showMoveInInspection(text []byte, s status.Status) []byte {
 	p := s.Placement
-	if !p.HidesRecreate() {
+	hasRunElsewhere := s.EngineState == container.StateCreated && s.State == container.StateExited
+	if !p.HidesRecreate() && !hasRunElsewhere {
 		return text
 	}
 	text = wire.Set(text, "Name", "/"+p.Name)
@@ -252,8 +253,12 @@ func showMoveInInspection(text []byte, s status.Status) []byte {
 	switch {
 	case s.Resumes && s.State == container.StateRestarting:
 		set(map[string]any{"Status": container.StateRestarting, "Running": true, "Restarting": true, "ExitCode": 0})
-	case s.EngineState == container.StateCreated && s.State == container.StateExited:
+	case hasRunElsewhere:
 		set(map[string]any{"Status": container.StateExited, "ExitCode": s.End.Code, "FinishedAt": s.End.At, "OOMKilled": s.Has(protocol.ConditionOutOfMemory)})
+		if p.Job != nil {
+			set(map[string]any{"StartedAt": p.Woke})
+			text = wire.EditString(text, "Config/Env/*", protocol.RewindAttempt)
+		}
 	}
 	return text
 }

@@ -36,8 +36,9 @@ var (
 	}.With("Id Name Created Path Args Image RestartCount Driver Platform SizeRw SizeRootFs Ddocker")
 )
 
-// recordVariables are the cluster's own variables from which a [protocol.Record] is made.
-var recordVariables = []string{protocol.VariableAttempt, protocol.VariableCommit, protocol.VariableDirty, protocol.VariablePackages}
+// recordVariables are the cluster's own variables from which a [protocol.Record] is made, and a member's place in its sweep.
+var recordVariables = slices.Concat(
+	[]string{protocol.VariableAttempt, protocol.VariableCommit, protocol.VariableDirty, protocol.VariablePackages}, protocol.PlaceVariables())
 
 // hideInInspection returns an inspection without what the caller may not read.
 func (a *Containers) hideInInspection(c *fleet.Call, s status.Status, inspection []byte) []byte {
@@ -64,6 +65,10 @@ func hideValues(inspection []byte) []byte {
 	return wire.EditString(inspection, "Config/Env/*", func(variable string) string {
 		if name, _, _ := strings.Cut(variable, "="); slices.Contains(recordVariables, name) {
 			return variable
+		}
+		if submission := protocol.FindSubmission([]string{variable}); submission != nil {
+			submission.HideValues()
+			return submission.Variable()
 		}
 		return wire.HideValue(variable)
 	})

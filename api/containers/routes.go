@@ -34,6 +34,7 @@ func (a *Containers) Routes() []fleet.Route {
 		{Method: wire.Post, Path: protocol.PathUnblock, May: fleet.OwnContainer, Verb: a.unblock},
 		{Method: wire.Post, Path: protocol.PathRetryOutput, May: fleet.OwnContainer, Verb: a.retryOutput},
 		{Method: wire.Get, Path: protocol.PathQueueCode, May: fleet.OwnContainer, Verb: a.compareCode},
+		{Method: wire.Get, Path: protocol.PathMemberCode, May: fleet.ReadContainer, Verb: a.sendCode},
 		{Method: wire.Post, Path: protocol.PathQueueCode, May: fleet.OwnContainer, Verb: a.giveCode},
 		{Method: wire.Post, Path: protocol.PathJobUpdate, May: fleet.OwnContainer, Verb: a.updateJob},
 		{Method: wire.Post, Path: protocol.PathContainerData, May: fleet.OwnContainer, Verb: a.updateData},

@@ -121,7 +121,7 @@ func (r *Route) Audited() bool {
 	case PathWait, "/containers/{}/resize", "/exec/{}/resize", protocol.PathWhyNew, protocol.PathPlan:
 		return false
 	case PathLogs, "/containers/{}/export", "/containers/{}/archive", protocol.PathBackupArchive, protocol.PathVolumeBackupArchive, protocol.PathDatasetArchive,
-		protocol.PathVolumeArchive, protocol.PathDatasetFiles, "/containers/{}/attach/ws", "/images/get", "/images/{}/get":
+		protocol.PathVolumeArchive, protocol.PathDatasetFiles, protocol.PathMemberCode, "/containers/{}/attach/ws", "/images/get", "/images/{}/get":
 		return r.Method != wire.Head
 	}
 	return r.Method != wire.Get && r.Method != wire.Head

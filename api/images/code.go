@@ -48,6 +48,10 @@ func (a *Images) readCodeImage(c *fleet.Call) (*codeImage, error) {
 	if err != nil || size <= 0 || !wire.Reference.MatchString(ref) || !wire.ImageID.MatchString(diffID) || !codeCommit.MatchString(commit) {
 		return nil, wire.Invalid("a directory needs the name of an image, and the size and the SHA-256 digest of its layer; a commit must be a whole ID")
 	}
+	content := query.Get("content")
+	if content != "" && !wire.ImageID.MatchString(content) {
+		return nil, wire.Invalid(`"content" must be a SHA-256 digest`)
+	}
 	if size > MaxCodeLayer {
 		return nil, &wire.StatusError{Status: http.StatusRequestEntityTooLarge, Message: fmt.Sprintf(
 			"the code directory is too large: the limit is %s, and it has %s: list the files that jobs do not need in .ddockerignore", units.HumanSize(MaxCodeLayer), units.HumanSize(float64(size)))}
@@ -59,12 +63,22 @@ func (a *Images) readCodeImage(c *fleet.Call) (*codeImage, error) {
 
 	ref = a.ResolveHostPrefix(c, ref)
 	base, err := a.FindPublished(c.Context(), ref)
-	if err == nil && !ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.HasMemberWithCode(user, base.ID) }) {
-		err = a.CheckImage(c, ref)
+	if err == nil {
+		err = a.checkBaseOfCode(c, ref, base.ID)
 	}
 	if err != nil {
 		return nil, err
 	}
+
+	// New code on top of other code replaces that, and keeps its environment.
+	labels := map[string]string{labelCodeUser: user, protocol.LabelCodeCommit: commit, protocol.LabelCodeDigest: content}
+	replaces := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return slices.ContainsFunc(l.ImageNames(base.ID), ledger.IsCodeName) })
+	if protocol.IsEnvironment(base.Name) {
+		labels[protocol.LabelCodeEnvironment] = base.Name
+	} else if !replaces {
+		labels[protocol.LabelCodeEnvironment] = ""
+	}
+
 	files = base.ID + " " + files + " " + commit
 	name := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) string { return l.CodeName(user, files) })
 	return &codeImage{
@@ -72,10 +86,35 @@ func (a *Images) readCodeImage(c *fleet.Call) (*codeImage, error) {
 		files:     files,
 		base:      base,
 		extension: image.Extension{
-			Base: base.ID, DiffID: diffID, Size: size, Whole: whole, Step: image.StepCode,
-			Labels: map[string]string{labelCodeUser: user, protocol.LabelCodeCommit: commit},
+			Base: base.ID, DiffID: diffID, Size: size, Whole: whole, Step: image.StepCode, Labels: labels, Replaces: replaces,
 		},
 	}, nil
+}
+
+// checkBaseOfCode refuses an image on which the caller may not put a directory. The code of a shared job gives way to the caller's,
+// and leaves the job's packages, if the caller may read the image to which those were added.
+func (a *Images) checkBaseOfCode(c *fleet.Call, ref, id string) error {
+	if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.HasMemberWithCode(a.Who(c).Name, id) }) {
+		return nil
+	}
+	refusal := a.CheckImage(c, ref)
+	if refusal == nil || !ledger.IsCodeName(ref) {
+		return refusal
+	}
+
+	for _, p := range ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Placement { return l.MembersWithCode(id) }) {
+		var member struct{ Config protocol.MemberConfig }
+		if !p.IsShared() || a.ReadInspection(c.Context(), p.Node, p.Container, &member) != nil {
+			continue
+		}
+
+		below := protocol.FindSubmittedImage(p.Image, p.ImageID, member.Config.Labels)
+		if _, err := a.FindImage(c.Context(), below.ID); err != nil {
+			return wire.Refusef(http.StatusConflict, "job %s has run on a version of image %s that the cluster no longer has: choose another with --image", p.Job.Name, below.Name)
+		}
+		return a.CheckImage(c, below.ID)
+	}
+	return refusal
 }
 
 // findCode answers with the name of the image if a host that answers has it, and without one if the layer is needed.

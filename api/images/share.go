@@ -3,7 +3,6 @@ package images
 import (
 	"encoding/json"
 	"net/http"
-	"regexp"
 	"strings"
 
 	"ddocker/api/fleet"
@@ -80,20 +79,10 @@ func (a *Images) checkVariables(c *fleet.Call, id string) error {
 		`or add --force to share that too`, strings.Join(names, ", "), c.Ref, names[0])
 }
 
-// secretName matches the names of variables that usually hold a secret.
-var secretName = regexp.MustCompile(`(?i:TOKEN|KEY|SECRET|PASSWORD|PASSWD)`)
-
-// LooksSecret reports whether a variable with this name usually holds a secret.
-func LooksSecret(name string) bool { return secretName.MatchString(name) }
-
 // listSecrets returns the names of the variables that have a value, and whose name ends like that of a secret.
 func listSecrets(env []string) (names []string) {
 	for _, variable := range env {
-		name, value, _ := strings.Cut(variable, "=")
-		lastWord := name[strings.LastIndex(name, "_")+1:]
-		isPlural := strings.HasSuffix(lastWord, "S") // MAX_TOKENS
-		// Python's images name the public key of their release in GPG_KEY.
-		if value != "" && LooksSecret(lastWord) && !isPlural && name != "GPG_KEY" {
+		if name, value, _ := strings.Cut(variable, "="); value != "" && protocol.IsNamedAsSecret(name) {
 			names = append(names, name)
 		}
 	}

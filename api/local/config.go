@@ -127,6 +127,8 @@ type Images interface {
 	// SaveDirectory makes an image whose top layer is a directory of a container of this node. The draft needs no Size, and its
 	// Write reads the directory through the engine.
 	SaveDirectory(ctx context.Context, container, dir string, draft image.Draft) error
+	// OpenCode returns what reads the submitted directory in an image of this host's archive or engine.
+	OpenCode(ctx context.Context, id string) files.OpenCode
 	// CompareCode compares the files of a member on this host with the directory that was sent.
 	CompareCode(ctx context.Context, p *ledger.Placement) (map[string]protocol.SentFile, error)
 	// NameImage gives an image of this engine a name of the cluster. The image's ID may be the

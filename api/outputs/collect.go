@@ -178,14 +178,18 @@ func (a *Collector) read(ctx context.Context, owner fleet.Caller, p *ledger.Plac
 	source := &watchedReader{stall: time.AfterFunc(stallTimeout, cancel)}
 	defer source.stall.Stop()
 	var in struct {
-		Config struct {
-			WorkingDir string
-			protocol.MemberConfig
-		}
+		Config protocol.MemberConfig
+		State  struct{ StartedAt time.Time }
 	}
 	if err := a.ReadInspection(ctx, p.Node, p.Container, &in); err != nil {
 		return passingError{fmt.Errorf("read %s on host %s: %w", p.Name, a.Hosts.Name(p.Node), err)}
 	}
+	if in.State.StartedAt.IsZero() { // it has moved since its end
+		for i, variable := range in.Config.Env {
+			in.Config.Env[i] = protocol.RewindAttempt(variable)
+		}
+	}
+
 	at := path.Clean(p.Job.Output.Path)
 	if !path.IsAbs(at) {
 		at = path.Join("/", in.Config.WorkingDir, at)
@@ -199,7 +203,7 @@ func (a *Collector) read(ctx context.Context, owner fleet.Caller, p *ledger.Plac
 	case err == nil:
 		defer archive.Close()
 		source.from = archive
-		if err = use(describeOutput(p, &in.Config.MemberConfig, at, source)); source.err != nil {
+		if err = use(describeOutput(p, &in.Config, at, source)); source.err != nil {
 			err = passingError{source.err}
 		}
 	case isRefused && refusal.Status == http.StatusNotFound:

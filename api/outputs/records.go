@@ -45,10 +45,15 @@ func (a *Collector) askJob(ctx context.Context, t task) (job protocol.Job, err e
 	return job, err
 }
 
-// encodeRecord cuts a command that is too long for a manifest, because no record may cost an output.
+// encodeRecord leaves out the variables, because a dataset may be shared. It cuts what is too long for a manifest, because no
+// record may cost an output.
 func encodeRecord(r protocol.Record) []byte {
 	const keptWords, keptCharacters = 32, 60
 
+	r.Variables = nil
+	for len(r.Attempts) > 1 && len(wire.Raw(r)) > filestream.MaxRecord {
+		r.Attempts = r.Attempts[1:]
+	}
 	if text := wire.Raw(r); len(text) <= filestream.MaxRecord {
 		return text
 	}
@@ -62,7 +67,7 @@ func encodeRecord(r protocol.Record) []byte {
 		r.Inputs, r.Note = r.Inputs[:len(r.Inputs)-1], "the command and the inputs are too long for a record, and were cut"
 	}
 	if len(wire.Raw(r)) > filestream.MaxRecord {
-		r.Packages, r.Note = nil, "the command, the inputs and the packages are too long for a record, and were cut"
+		r.Packages, r.WorkingDir, r.Note = nil, "", "the command, the inputs and the packages are too long for a record, and were cut"
 	}
 	return wire.Raw(r)
 }

@@ -174,7 +174,7 @@ func (s *Status) findState() container.ContainerState {
 		return container.StateExited
 	case s.Reach != Up:
 		return StateUnreachable
-	case s.EngineState == container.StateCreated && p.EndBeforeMove() != nil: // its new engine has never run it
+	case s.EngineState == container.StateCreated && hasRunElsewhere(p): // its new engine has never run it
 		return container.StateExited
 	}
 	return s.EngineState
@@ -210,4 +210,11 @@ func (s *Status) StartFailure() string {
 		return ""
 	}
 	return protocol.TrimEngineLayers(s.Placement.Why)
+}
+
+// hasRunElsewhere reports whether a container that its engine has never started has ended before. P may be nil. A cluster that was
+// restored from a snapshot knows a member's end, but not its move.
+func hasRunElsewhere(p *ledger.Placement) bool {
+	isEndedMember := p.State() == ledger.StateResting && p.Job != nil && p.End != nil && p.End.Cause != ledger.CauseEngine
+	return isEndedMember || p.EndBeforeMove() != nil
 }

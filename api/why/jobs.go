@@ -41,7 +41,7 @@ func (a *Explainer) inspectJob(w http.ResponseWriter, c *fleet.Call) error {
 		view.describeDatasets(&job, reader.Caller)
 		if wantsRuns {
 			for i, p := range view.membersOf(c.Ref) {
-				members[i].Run = describeRun(l, p)
+				members[i].Run = describeRun(l, p, reader.Caller.Name)
 			}
 		}
 		return job
@@ -62,9 +62,23 @@ func (a *Explainer) inspectJob(w http.ResponseWriter, c *fleet.Call) error {
 	return nil
 }
 
-func describeRun(l *ledger.Ledger, p *ledger.Placement) *protocol.MemberRun {
+func describeRun(l *ledger.Ledger, p *ledger.Placement, reader string) *protocol.MemberRun {
 	setup := l.SetupOf(p)
-	return &protocol.MemberRun{Submitted: p.Created, Image: p.Image, ImageID: p.ImageID, Host: setup.Host, GPUs: setup.GPUs, Inputs: setup.Inputs}
+	run := &protocol.MemberRun{
+		Submitted: p.Created, Image: p.Image, ImageID: p.ImageID, Host: setup.Host, GPUs: setup.GPUs, Inputs: setup.Inputs,
+		User: setup.Owner, Resources: setup.Resources, IsResized: p.WasResized(), Sources: map[string]string{},
+	}
+
+	for i, id := range setup.Versions {
+		if d := l.Dataset(id); d != nil && !d.Removed {
+			ref := protocol.DatasetRef{Name: d.Name, Version: d.Number}
+			if d.Owner != reader {
+				ref.Owner = d.Owner
+			}
+			run.Sources[setup.Inputs[i].Path] = ref.String()
+		}
+	}
+	return run
 }
 
 // jobsView is the jobs as one reader sees them. It is valid as long as its ledger does not change.
@@ -251,6 +265,7 @@ func (v *jobsView) describeMember(s *status.Status) protocol.Member {
 	m := protocol.Member{
 		Name: p.Name, ID: p.Container, Host: s.Host, Index: p.Job.Index, Retried: p.Job.Retried,
 		State: v.progress.StateOf(p), Blocked: v.progress.Blocked(p), HasRun: p.HasRun(), FailedOver: status.LastFailover(p),
+		Attempts: v.ledger.AttemptsOf(p), Unlisted: p.Job.Unlisted,
 	}
 	if v.reads(p) { // they are the member's variables
 		m.Values = p.Job.Values

@@ -1,9 +1,13 @@
 package wire
 
-import "strings"
+import (
+	"strings"
+
+	"ddocker/protocol"
+)
 
 // Hidden stands for a value that the caller may not read.
-const Hidden = "***"
+const Hidden = protocol.HiddenValue
 
 // HideValue returns NAME=VALUE with Hidden for its value, unless that is empty. A name alone is hidden if it has
 // small letters: "-e $TOKEN" gives the value as the name.

@@ -152,7 +152,8 @@ func (l *Layer) copyChanges(whole *Whole, entries []entry) (*Layer, error) {
 		p.Close()
 		return nil, err
 	}
-	p.Whole, p.Identity, p.Files, p.Bytes, p.Warnings = whole.Digest, l.Identity, l.Files, l.Bytes, l.Warnings
+	p.Whole, p.Identity, p.Content = whole.Digest, l.Identity, l.Content
+	p.Files, p.Bytes, p.Warnings = l.Files, l.Bytes, l.Warnings
 	return p.Layer, nil
 }
 

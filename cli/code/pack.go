@@ -15,6 +15,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -46,10 +47,14 @@ type Layer struct {
 	Whole  string // if the layer has only changes, the digest of the layer below it
 	// Identity is a digest that is the same for the same files in the same order, whichever layers have them.
 	Identity string
-	Files    int // how many the tree has, and the bytes of their contents
-	Bytes    int64
+	// Content is a digest that is the same for the same files, whatever their times.
+	Content string
+	Files   int // how many the tree has, and the bytes of their contents
+	Bytes   int64
 	// Warnings are sentences about files that were removed before they were read.
 	Warnings []string
+	// Private has the paths of the files that a layer of [ReadLayer] lacks, because only their owner may read them.
+	Private []string
 
 	file         *os.File
 	entries      []entry
@@ -130,8 +135,17 @@ func (p *packer) pack(ctx context.Context, t *Tree) error {
 		line := append(append(append(p.buffer[:0], e.Name...), 0), e.Sum...)
 		identity.Hash().Write(binary.BigEndian.AppendUint64(line, uint64(e.At)))
 	}
-	p.Identity, p.hasRealTimes = identity.Digest().String(), p.times.isReal
+	p.Identity, p.Content, p.hasRealTimes = identity.Digest().String(), p.digestContent(), p.times.isReal
 	return nil
+}
+
+// digestContent returns the [Layer.Content] of the entries.
+func (l *Layer) digestContent() string {
+	content := digest.SHA256.Digester()
+	for _, e := range slices.SortedFunc(slices.Values(l.entries), func(a, b entry) int { return strings.Compare(a.Name, b.Name) }) {
+		content.Hash().Write([]byte(e.Name + "\x00" + e.Sum))
+	}
+	return content.Digest().String()
 }
 
 // finish ends the archive, unless its entries have failed with err.

@@ -322,6 +322,7 @@ func conflict(name, container, host, owner string) *Refusal {
 func (l *Ledger) replace(p *Placement) Result {
 	l.unpack(p.ID)
 	old := l.placements[p.ID]
+	l.keepOlderRun(old, p)
 	if p.Rests() {
 		l.noteUseEnded(old)
 	}

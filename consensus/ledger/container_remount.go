@@ -121,6 +121,7 @@ func (l *Ledger) reportRemount(c *ReportRemount) Result {
 		if old.Dispatched() && old.WasStoppedForRemount() {
 			p.Remounted.At = old.Woke
 			p.spend(c.End)
+			l.endAttempt(&p, c.End, causeMove)
 		}
 		p.changeJob(func(job *Job) { job.Body = "" }) // it names the old volumes, as a Relocation does
 		defer l.changeQueueEntry(p.ID, func(entry *QueueEntry) { entry.Relocation = nil })

@@ -316,8 +316,8 @@ func (l *Ledger) wake(c *Wake) Result {
 	}
 	p.changeJob(func(job *Job) { job.Body = "" })
 	l.noteRun(&p)
-	l.noteSetup(&p, grant)
 	p.Woke, p.QueueEntry, p.Start = l.at.UTC(), nil, ""
+	l.noteSetup(&p, grant)
 	p.Waited = 0
 	return l.awake(&p, grant)
 }

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"ddocker/protocol"
 )
 
 // A job is the placements whose Job has the same name. The cluster starts them, so each has a QueueEntry from its
@@ -53,6 +55,9 @@ type Job struct {
 	Starts int `json:"starts,omitempty"`
 	// Setup is that of its present or last run, from level 34 on: see [Ledger.SetupOf].
 	Setup *RunSetup `json:"setup,omitempty"`
+	// Attempts are its latest starts, from level 36 on: see [Ledger.AttemptsOf]. Unlisted is how long the earlier ones have run.
+	Attempts []protocol.Attempt `json:"attempts,omitempty"`
+	Unlisted time.Duration      `json:"unlisted,omitempty"`
 	// Code is set once it has got new code: see [Recode].
 	Code *NewCode `json:"code,omitempty"`
 	// Resizes counts the changes of its size by [UpdateJob]. Its container may still have an earlier size.
@@ -252,8 +257,14 @@ func (l *Ledger) endJob(p *Placement) {
 		l.noteSetup(p, p.Place())
 	}
 
-	if l.noteRun(p); p.Gang() != nil {
+	l.noteRun(p)
+	if p.Gang() != nil {
 		endMember(p)
+	}
+	l.endAttempt(p, p.End, p.End.Cause)
+
+	if p.Gang() != nil {
+		return // its round decides
 	} else if p.Succeeded() {
 		l.noteSuccess(p)
 	} else if p.WasPreempted() || p.HasTimedOut() || p.HasOutgrown() {

@@ -80,6 +80,7 @@ func (l *Ledger) proceed(c *Proceed) Result {
 	case MigrationStopped:
 		if m.Started, m.End = c.Started, c.End; m.Ran {
 			p.spend(c.End)
+			l.endAttempt(p, c.End, causeMove)
 		}
 	case MigrationSwitched:
 		p.Was = append(slices.Clone(p.Was), Instance{Node: p.Node, ID: p.Container})

@@ -32,6 +32,8 @@ type Extension struct {
 	Blanks  []string          // labels that become empty if the base has them
 	Created time.Time         // zero keeps the time of the base
 	Whole   *Whole            // unless it is nil, the layer has only the changes to this one
+	// Replaces says that the base's top layer has the same Step, even if the base has no history that says so.
+	Replaces bool
 	// Prepare, unless it is nil, is called with the new image's ID before the load.
 	Prepare func(ctx context.Context, id string) error
 }
@@ -179,7 +181,8 @@ func extendImage(base *Image, e Extension, whole ...Layer) (*Image, error) {
 		return nil, ErrHasChanges
 	case hasChanges:
 		replaced = 2
-	case len(history) > 0 && len(base.Layers) > 0 && isStep(history[len(history)-1], e.Step):
+	case len(base.Layers) == 0:
+	case len(history) == 0 && e.Replaces, len(history) > 0 && isStep(history[len(history)-1], e.Step):
 		replaced = 1
 	}
 

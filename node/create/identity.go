@@ -1,6 +1,7 @@
 package create
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -22,6 +23,7 @@ import (
 type identity struct {
 	p       *ledger.Placement
 	attempt int
+	index   string // that of the member which it repeats, or empty
 	commit  string // as in [protocol.LabelCodeCommit]
 }
 
@@ -33,7 +35,8 @@ func (id identity) variables() (own, defaults map[string]string) {
 		index = id.p.Rank()
 	}
 	own = map[string]string{
-		protocol.VariableJob: job.Name, protocol.VariableMember: id.p.Name, protocol.VariableIndex: strconv.Itoa(index), protocol.VariableAttempt: attempt,
+		protocol.VariableJob: job.Name, protocol.VariableMember: id.p.Name, protocol.VariableAttempt: attempt,
+		protocol.VariableIndex: cmp.Or(id.index, strconv.Itoa(index)),
 	}
 	defaults = map[string]string{"WANDB_RUN_GROUP": job.Name, "WANDB_NOTES": strings.TrimSuffix(id.p.Name+", attempt "+attempt+": "+job.Values, ": ")}
 	tags := map[string]string{"ddocker.job": job.Name, "ddocker.member": id.p.Name, "ddocker.attempt": attempt}
@@ -54,6 +57,9 @@ func (id identity) variables() (own, defaults map[string]string) {
 func writeIdentity(body []byte, p *ledger.Placement, image engine.ImageConfig) ([]byte, error) {
 	return editBody(body, func(env []string, labels map[string]string) []string {
 		id, earlier := identity{p: p, attempt: p.Job.Starts + 1}, image
+		if p.Job.Size == 1 && p.Job.Index == 1 && p.Gang() == nil { // a program may take its task from that number
+			id.index = readVariable(env, protocol.VariableIndex)
+		}
 		if labels[engine.LabelPlacement] == p.ID { // a recreation, whose body has all that the image gives
 			id.attempt, earlier = max(id.attempt, readAttempt(env)), engine.ImageConfig{Env: slices.Clone(env), Labels: labels}
 			env = dropVariables(env, strings.Fields(labels[engine.LabelVariables])...)
@@ -95,13 +101,17 @@ func dropVariables(env []string, names ...string) []string {
 
 // readAttempt returns the attempt in a member's variables. The container of an older release has none.
 func readAttempt(env []string) int {
+	attempt, _ := strconv.Atoi(cmp.Or(readVariable(env, protocol.VariableAttempt), "1")) // the cluster has written it
+	return attempt
+}
+
+func readVariable(env []string, name string) string {
 	for _, variable := range env {
-		if value, is := strings.CutPrefix(variable, protocol.VariableAttempt+"="); is {
-			attempt, _ := strconv.Atoi(value) // the cluster has written it
-			return attempt
+		if value, is := strings.CutPrefix(variable, name+"="); is {
+			return value
 		}
 	}
-	return 1
+	return ""
 }
 
 // RebuildBody returns the body that recreates the inspected container of a placement: see [engine.Rebuild]. A member's
@@ -122,16 +132,45 @@ func RebuildBody(inspection []byte, p *ledger.Placement, beside bool) ([]byte, e
 	})
 }
 
-// WriteCode marks a body of [RebuildBody] as having a member's new code. Ref is the engine's reference of that image.
-func (n *Creator) WriteCode(body []byte, code *ledger.NewCode, ref string) ([]byte, error) {
+// WriteCode marks a body of [RebuildBody] as having a member's new code, which may lie on other packages. Ref and oldRef are the
+// engine's references of that image and of the container's.
+func (n *Creator) WriteCode(body []byte, code *ledger.NewCode, ref, oldRef string) ([]byte, error) {
 	image, err := n.Cfg.Engine.ImageConfig(n.Life, ref)
 	if err != nil {
 		return nil, err
 	}
+	old, err := n.Cfg.Engine.ImageConfig(n.Life, oldRef)
+	if err != nil && !engine.IsNotFound(err) {
+		return nil, err
+	}
+
 	return editBody(body, func(env []string, labels map[string]string) []string {
-		labels[engine.LabelCode], labels[protocol.LabelCodeCommit] = code.ImageID, image.Labels[protocol.LabelCodeCommit]
-		return env
+		labels[engine.LabelCode] = code.ImageID
+		labels[protocol.LabelCodeCommit], labels[protocol.LabelCodeDigest] = image.Labels[protocol.LabelCodeCommit], image.Labels[protocol.LabelCodeDigest]
+		if image.Labels[protocol.LabelCodeEnvironment] == old.Labels[protocol.LabelCodeEnvironment] {
+			return env
+		}
+
+		for key, value := range image.Labels {
+			if key == protocol.LabelCodeEnvironment || strings.HasPrefix(key, protocol.LabelPackages) {
+				labels[key] = value
+			}
+		}
+		return replaceInherited(env, old.Env, image.Env)
 	})
+}
+
+// replaceInherited returns a container's variables with those of another image in place of those of its own.
+func replaceInherited(env, old, next []string) []string {
+	env = slices.DeleteFunc(env, func(variable string) bool {
+		return slices.Contains(old, variable) || strings.HasPrefix(variable, protocol.VariablePackages)
+	})
+	for _, variable := range next {
+		if !slices.ContainsFunc(env, func(own string) bool { return nameOf(own) == nameOf(variable) }) {
+			env = append(env, variable)
+		}
+	}
+	return env
 }
 
 // knownImage is the configuration of an image, by the cluster's ID.

@@ -111,7 +111,7 @@ type commitPlan struct {
 	changes string
 }
 
-// planCommit takes out of a commit what belongs to the container alone: its secrets, the GPUs that it was
+// planCommit takes out of a commit what belongs to the container alone: its secrets, its submission, the GPUs that it was
 // granted, and the variables of its share. With filesOnly, that goes for all of its own variables. From is the environment of the
 // container's image, and listed is its protocol.LabelSecrets. An engine cannot take a variable out of an image,
 // so a variable gets the value that it has in from, an empty one, or none.
@@ -150,7 +150,7 @@ func planCommit(made *engine.Origin, from []string, listed string, body []byte, 
 			before = cmp.Or(inherited[name], name)
 		}
 		switch {
-		case marked.cover(variable):
+		case marked.cover(variable), name == protocol.VariableSubmission:
 			env[i] = name + "="
 		case forShare, made.Placement != "" && namesGrant(variable) && slices.Contains(made.Env, variable):
 			env[i] = before

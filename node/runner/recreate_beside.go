@@ -164,7 +164,7 @@ func (b *besideContainer) makeBody(old *engine.Container) ([]byte, error) {
 	case lacksCode(p, old.Labels[engine.LabelCode]):
 		if image, err = n.provideCode(p, old, needsCommit); err == nil {
 			b.imageID = p.Code().ImageID
-			body, err = n.Creator.WriteCode(body, p.Code(), image)
+			body, err = n.Creator.WriteCode(body, p.Code(), image, old.ImageID)
 		}
 	case needsCommit:
 		if n.Cfg.Files != nil && !old.Running {

@@ -27,6 +27,9 @@ func (o *CodeFlags) Sends() bool { return o.Dir != "" && !o.none }
 // ReadFiles lists what --code sends, and reads the file of --packages. It makes the code's place the working directory, or the
 // start of a relative one. The tree is nil if nothing is sent.
 func (o *CreateOptions) ReadFiles(ctx context.Context, a *command.App) (tree *code.Tree, err error) {
+	if o.Earlier.givesCode() {
+		return nil, o.readWithEarlierCode(ctx, a)
+	}
 	if !o.Code.Sends() {
 		return nil, o.readPackages(ctx, a, nil)
 	}
@@ -45,9 +48,7 @@ func (o *CreateOptions) ReadFiles(ctx context.Context, a *command.App) (tree *co
 
 	tree.Confirmed = o.Code.Yes
 	tree.MeetsMounts = WritesToMounts(o.Request.HostConfig) || WritesToMounts(&container.HostConfig{Mounts: o.Code.lab.mounts})
-	if config := o.Request.Config; !path.IsAbs(config.WorkingDir) {
-		config.WorkingDir = path.Join(code.Dir, config.WorkingDir)
-	}
+	o.startInCode()
 
 	config := *o.Request.Config
 	if o.Command != nil {
@@ -57,6 +58,12 @@ func (o *CreateOptions) ReadFiles(ctx context.Context, a *command.App) (tree *co
 		return nil, err
 	}
 	return tree, o.readPackages(ctx, a, tree)
+}
+
+func (o *CreateOptions) startInCode() {
+	if config := o.Request.Config; !path.IsAbs(config.WorkingDir) {
+		config.WorkingDir = path.Join(code.Dir, config.WorkingDir)
+	}
 }
 
 // addsToImage reports whether the container gets code or packages on top of the image that the user has named.
@@ -80,11 +87,16 @@ func PrepareImage(ctx context.Context, a *command.App, cluster *apiclient.Connec
 		}
 		tree.Confirmed = true
 	}
-	if o.Packages.File != "" {
-		err = o.useEnvironment(ctx, a, cluster)
+	if o.InstallsPackages() {
+		if err := o.useEnvironment(ctx, a, cluster); err != nil {
+			return err
+		}
 	}
-	if err != nil || tree == nil {
-		return err
+	if o.Earlier.givesCode() || o.Earlier.givesBase() {
+		return o.useEarlier(ctx, a, cluster, tree)
+	}
+	if tree == nil {
+		return nil
 	}
 
 	awaitVariables := o.askImageVariables(ctx, cluster)

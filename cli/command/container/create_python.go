@@ -64,12 +64,15 @@ func (i *inspectedImage) inspect(ctx context.Context, cluster *apiclient.Connect
 func (o *CreateOptions) fitVariables(tree *code.Tree, ofImage []string) error {
 	config := o.Request.Config
 	env := slices.Concat(ofImage, o.Code.lab.env, config.Env)
-	if err := o.checkHiddenPrograms(tree, ofImage); err != nil {
-		return err
+	if tree != nil { // otherwise the code is an earlier job's, and so are the directories
+		if err := o.checkHiddenPrograms(tree, ofImage); err != nil {
+			return err
+		}
+		o.ImportDirs = o.findImportDirs(tree, env)
 	}
 
 	// An empty PYTHONPATH says that the installed project is meant, for example for its compiled extensions.
-	dirs := o.findImportDirs(tree, env)
+	dirs := slices.Clone(o.ImportDirs)
 	if len(dirs) == 0 || slices.Contains(config.Env, "PYTHONPATH=") {
 		return nil
 	}

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
+	"strings"
 
 	"github.com/moby/moby/client"
 	"github.com/spf13/cobra"
@@ -34,6 +36,11 @@ type CreateOptions struct {
 	Request client.ContainerCreateOptions // what docker's flags say
 	Sized   bool                          // it asks for cores, memory or GPUs, and so needs no type
 	Pull    image.PullTerms
+
+	// Earlier is the member of a job whose code or packages the container gets, or nil.
+	Earlier *Earlier
+	// ImportDirs are the directories of the code that PrepareImage has put into PYTHONPATH.
+	ImportDirs []string
 }
 
 // AddCreateFlags adds docker's flags and this program's, which set o.
@@ -66,6 +73,19 @@ func ReadFlags(ctx context.Context, a *command.App, o *CreateOptions) (err error
 	o.Name, o.ServiceType, o.Ports = o.Request.Name, cmp.Or(o.ServiceType, labels[protocol.LabelType]), cmp.Or(o.Ports, labels[protocol.LabelPorts])
 	o.Sized = h.NanoCPUs > 0 || h.CPUQuota > 0 || h.CpusetCpus != "" || h.Memory > 0 || len(h.DeviceRequests) > 0 || d.Given("gpus")
 	return nil
+}
+
+// ListTypedVariables returns the request's variables that flags have named, without secrets. It needs ReadFlags.
+func (o *CreateOptions) ListTypedVariables() []string {
+	config := o.Request.Config
+	proxies := o.Docker.ConfigFile().ParseProxyConfig(o.Docker.Client().DaemonHost(), nil)
+	secrets := strings.Split(config.Labels[protocol.LabelSecrets], ",")
+
+	return slices.DeleteFunc(slices.Clone(config.Env), func(variable string) bool {
+		name, value, _ := strings.Cut(variable, "=")
+		isOfSettings := proxies[name] != nil && *proxies[name] == value
+		return isOfSettings || slices.Contains(secrets, name)
+	})
 }
 
 // CheckVersion refuses flags that the cluster's engines are too old for.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/rogpeppe/go-internal/lockedfile"
@@ -25,7 +26,8 @@ type PackagesFlag struct {
 	spec *packages.Spec // nil until readPackages, and without the flag
 	path string         // of the file, below the project's directory
 
-	project string // the name of that directory
+	project     string // the name of that directory
+	isInherited bool   // from the job that is repeated
 }
 
 func (f *PackagesFlag) set(file string) error {
@@ -51,7 +53,7 @@ func (o *CreateOptions) readPackages(ctx context.Context, a *command.App, tree *
 		return nil
 	}
 
-	file, _ := packages.SplitChoices(flag.File)
+	file, choices := packages.SplitChoices(flag.File)
 	root := filepath.Dir(file)
 	if tree != nil {
 		root = tree.Root
@@ -65,7 +67,9 @@ func (o *CreateOptions) readPackages(ctx context.Context, a *command.App, tree *
 		}
 	}
 
-	flag.path = packages.FindBelow(root, file)
+	if flag.path = packages.FindBelow(root, file); flag.path != "" && len(choices) > 0 {
+		flag.path += "[" + strings.Join(choices, ",") + "]"
+	}
 	if whole, err := filepath.Abs(root); err == nil { // otherwise lists show only the file
 		flag.project = filepath.Base(whole)
 	}
@@ -73,6 +77,9 @@ func (o *CreateOptions) readPackages(ctx context.Context, a *command.App, tree *
 		return nil
 	}
 
+	if o.Earlier.givesCode() {
+		return errNeedsCode
+	}
 	if tree == nil {
 		a.Warn("--packages does not save the project's code: send it with --code, or mount it at " + code.Dir)
 		if !slices.ContainsFunc(flag.spec.Projects, func(p *packages.Project) bool { return p.IsBuilt }) {
@@ -226,23 +233,16 @@ func (f *PackagesFlag) DiffersFrom(labels map[string]string) bool {
 	return f.spec != nil && f.spec.Digest() != labels[protocol.LabelPackages]
 }
 
-// RefuseChangedPackages refuses new code for a job if its file of packages is no longer what the job's environment has.
-// Image and labels are those of one of its members.
-func RefuseChangedPackages(ctx context.Context, a *command.App, job, image string, labels map[string]string, tree *code.Tree) error {
+// HasChangedPackages reports whether the file of packages in a tree asks for others than a code image or its member, given its labels.
+func HasChangedPackages(ctx context.Context, a *command.App, image string, labels map[string]string, tree *code.Tree) (bool, error) {
 	file := labels[protocol.LabelPackagesFile]
-	if !protocol.FindSubmittedImage(image, "", labels).HasPackages || !filepath.IsLocal(file) {
-		return nil
+	if protocol.FindSubmittedImage(image, "", labels).Environment == "" || !filepath.IsLocal(file) {
+		return false, nil
 	}
 
 	spec, err := packages.Read(filepath.Join(tree.Root, file), tree.Root, a.ReadLimited)
 	if err == nil {
 		err = addSources(ctx, a, spec, tree)
 	}
-	if err == nil && spec.Digest() != labels[protocol.LabelPackages] {
-		if len(spec.Projects) > 0 {
-			file += " or what its projects install"
-		}
-		err = fmt.Errorf("%s has changed, and job %s cannot get other packages: to get them, repeat its submit with --rerun; to keep the old ones, undo that change", file, job)
-	}
-	return err
+	return err == nil && spec.Digest() != labels[protocol.LabelPackages], err
 }

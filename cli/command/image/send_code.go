@@ -92,7 +92,7 @@ func DescribeCode(tree *code.Tree, layer *code.Layer, baseImage string) (query u
 	}
 	return url.Values{
 		"fromImage": {baseImage}, "digest": {layer.Digest}, "size": {strconv.FormatInt(layer.Size(), 10)}, "commit": {commit},
-		"files": {layer.Identity}, "whole": {layer.Whole},
+		"files": {layer.Identity}, "whole": {layer.Whole}, "content": {layer.Content},
 	}, note
 }
 
@@ -149,4 +149,41 @@ func uploadCode(ctx context.Context, a *command.App, cluster *apiclient.Connecti
 		return apiclient.Understand(protocol.PathCode, text, &made)
 	})
 	return made, err
+}
+
+// FetchCode returns the directory that was sent for a member.
+func FetchCode(ctx context.Context, cluster *apiclient.Connection, member *protocol.Member) (layer *code.Layer, err error) {
+	err = apiclient.Transfer(ctx, func(ctx context.Context, watch func(io.Reader) io.Reader) error {
+		answer, err := cluster.Send(ctx, http.MethodGet, protocol.FillPath(protocol.PathMemberCode, member.Ref()), nil, nil)
+		if err != nil {
+			return err
+		}
+		defer answer.Body.Close()
+		layer, err = code.ReadLayer(watch(answer.Body))
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read the code of %s: %w", member.Name, err)
+	}
+	return layer, nil
+}
+
+// CopyCode is [SendCode] for the directory that was sent for a member, whose [protocol.LabelCodeCommit] it keeps.
+func CopyCode(ctx context.Context, a *command.App, cluster *apiclient.Connection, member *protocol.Member, commit, baseImage string, terms PullTerms) (image protocol.CodeImage, err error) {
+	layer, err := FetchCode(ctx, cluster, member)
+	if err != nil {
+		return image, err
+	}
+	defer layer.Close()
+	if len(layer.Private) > 0 {
+		return image, fmt.Errorf("the code of %s has credentials, which only its owner can read: %s. Send a directory with your own, with --code DIR",
+			member.Name, console.JoinFew(5, layer.Private))
+	}
+
+	query, _ := DescribeCode(&code.Tree{Commit: commit}, layer, baseImage)
+	err = WithImage(ctx, a, cluster, baseImage, terms, func() error { return cluster.Get(ctx, protocol.PathCode, query, &image) })
+	if err != nil || image.Name != "" {
+		return image, err
+	}
+	return uploadCode(ctx, a, cluster, query, nil, layer)
 }

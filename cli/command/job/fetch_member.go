@@ -140,6 +140,6 @@ func (f *fetcher) copyWholeLog(ctx context.Context, member string, file io.Write
 
 func (m *fetchedMember) newRecord() batch.Record {
 	c := m.container.Config
-	config := &protocol.MemberConfig{Image: c.Image, Entrypoint: c.Entrypoint, Cmd: c.Cmd, Env: c.Env, Labels: c.Labels}
+	config := &protocol.MemberConfig{Image: c.Image, WorkingDir: c.WorkingDir, Entrypoint: c.Entrypoint, Cmd: c.Cmd, Env: c.Env, Labels: c.Labels}
 	return batch.Record{Record: protocol.NewRecord(m.job, &m.Member, config)}
 }

@@ -18,8 +18,8 @@ func newJobsInspect(a *command.App) *cobra.Command {
 	c := table.AddInspect(a, inspectMembers, &cobra.Command{
 		Use:   "inspect [OPTIONS] NAME [NAME...]",
 		Short: "Show what has made the results of each member",
-		Long: "Print a JSON array with a record for each member: its image, command, values, commit, datasets, host, GPU models " +
-			"and times. Records have no variables and no secrets. NAME is a job or a member.\n\n" +
+		Long: "Print a JSON array with a record for each member: its code, packages, image, command, values, variables, datasets, resources " +
+			"and attempts. Records have no secrets. NAME is a job or a member.\n\n" +
 			"If a member's host does not answer, its record is incomplete, and the exit code is 1.",
 		Example: "  ddocker jobs inspect lr\n" +
 			"  ddocker jobs inspect --format '{{.Name}} {{.Image}} {{.GitCommit}}' lr",

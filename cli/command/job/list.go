@@ -81,7 +81,7 @@ func NewJobs(a *command.App) *cobra.Command {
 		}
 		return c.Root().FlagErrorFunc()(failed, err)
 	})
-	c.AddCommand(ls, newJobsWait(a), newJobsStop(a), newJobsRetry(a), newJobsUpdate(a), newJobsUnblock(a), newJobsCollect(a), newJobsFetch(a), newJobsInspect(a), newJobsShare(a), newJobsUnshare(a), newJobsRm(a), newJobsPrune(a))
+	c.AddCommand(ls, newJobsWait(a), newJobsStop(a), newJobsRetry(a), newJobsUpdate(a), newJobsUnblock(a), newJobsCollect(a), newJobsFetch(a), newJobsInspect(a), newJobsDiff(a), newJobsShare(a), newJobsUnshare(a), newJobsRm(a), newJobsPrune(a))
 	return c
 }
 

@@ -107,17 +107,19 @@ func newMemberRows(job *protocol.Job, w queuetext.Words) []memberRow {
 		case row.IsQueued:
 			row.Host = "-" // it may run on any
 		case row.IsRunning:
-			row.StartedTime, m.Ended = table.KnownTime(m.Started), now
+			row.StartedTime = table.KnownTime(m.Started)
 		default:
 			row.StartedTime, row.EndedTime = table.KnownTime(m.Started), table.KnownTime(m.Ended)
 		}
-		if row.StartedTime != nil && !m.Ended.IsZero() {
-			took := max(m.Ended.Sub(m.Started), 0)
-			row.Time, row.RunSeconds = took.Round(time.Second).String(), new(took.Round(time.Millisecond).Seconds())
+		hasTime := row.StartedTime != nil && (row.IsRunning || row.EndedTime != nil)
+		if took := m.RunTime(now); hasTime || took > 0 {
+			row.Time, row.RunSeconds = took.Round(time.Second).String(), new(took.Seconds())
 		}
 		retried := ""
 		if m.Retried > 0 {
 			retried = "retried " + console.Count(m.Retried, "time")
+		} else if len(m.Attempts) > 1 {
+			retried = "started " + console.Count(len(m.Attempts), "time")
 		}
 		failedOver := ""
 		if m.FailedOver != nil {

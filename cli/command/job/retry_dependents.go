@@ -9,7 +9,6 @@ import (
 	"ddocker/cli/apiclient"
 	"ddocker/cli/code"
 	"ddocker/cli/command"
-	"ddocker/cli/command/image"
 	"ddocker/cli/console"
 	"ddocker/protocol"
 )
@@ -40,7 +39,7 @@ func findLaterJobs(ctx context.Context, a *command.App, cluster *apiclient.Conne
 			continue
 		}
 
-		member, err := inspectMember(ctx, cluster, &next)
+		_, member, err := inspectAny(ctx, cluster, &next)
 		if err != nil {
 			return nil, err
 		}
@@ -48,7 +47,7 @@ func findLaterJobs(ctx context.Context, a *command.App, cluster *apiclient.Conne
 			fmt.Fprintf(a.Stderr, "Job %s runs after %s, and keeps its code, which is from another directory. \"ddocker jobs retry --code %[1]s\" there replaces it.\n", next.Name, job.Name)
 			continue
 		}
-		if err := member.checkCode(ctx, a, &next, tree); err != nil {
+		if err := member.checkCode(a, &next, tree); err != nil {
 			return nil, err
 		}
 		later = append(later, laterJob{next, member})
@@ -59,7 +58,7 @@ func findLaterJobs(ctx context.Context, a *command.App, cluster *apiclient.Conne
 // passCodeOn gives a job's new code to the queued members of the later jobs, each on its own base image.
 func passCodeOn(ctx context.Context, a *command.App, cluster *apiclient.Connection, job *protocol.Job, sent sentCode) error {
 	sent.tree.Confirmed, sent.tree.Warnings, sent.tree.Ignored = true, nil, nil // the user has seen them
-	images := map[string]string{job.Code: sent.image}                           // by the images that they replace
+	images := map[codeSource]string{sent.replaces: sent.image}
 	for _, next := range sent.later {
 		if err := recodeQueued(ctx, a, cluster, &next, sent.tree, images); err != nil {
 			return fmt.Errorf("nothing was queued, because job %s runs after %s and would keep old code: %s. Repeat this command once that is solved",
@@ -70,21 +69,21 @@ func passCodeOn(ctx context.Context, a *command.App, cluster *apiclient.Connecti
 }
 
 // recodeQueued is passCodeOn for one job.
-func recodeQueued(ctx context.Context, a *command.App, cluster *apiclient.Connection, job *laterJob, tree *code.Tree, images map[string]string) error {
-	if images[job.Code] == "" {
-		tree.MeetsMounts = job.member.writesToMounts()
-		made, err := image.SendCode(ctx, a, cluster, tree, job.Code, image.PullTerms{Policy: image.PullNever, Quiet: true})
+func recodeQueued(ctx context.Context, a *command.App, cluster *apiclient.Connection, job *laterJob, tree *code.Tree, images map[codeSource]string) error {
+	old := job.member.findSource(&job.Job)
+	if images[old] == "" {
+		made, err := sendTree(ctx, a, cluster, &job.Job, job.member, tree, "")
 		if err != nil {
 			return err
 		}
-		images[job.Code] = made.Name
+		images[old] = made
 	}
 
-	given, err := giveCode(ctx, cluster, job.ListMembers(protocol.JobWaits), sentCode{tree: tree, image: images[job.Code]})
+	given, err := giveCode(ctx, cluster, job.ListMembers(protocol.JobWaits), sentCode{tree: tree, image: images[old]})
 	if len(given) == 0 {
 		return err
 	}
-	tellNewCode(a, &job.Job, len(given))
+	tellNewCode(a, &job.Job, len(given), "code")
 	isHidden, unchecked := tellHidden(ctx, a, cluster, listStarted(&job.Job, given), tree)
 	if isHidden {
 		err = errors.Join(err, errors.New("run the commands above"))

@@ -120,8 +120,8 @@ func TestARetryThatMightRunOldCodeOrPackagesQueuesNothing(t *testing.T) {
 		status       int
 		answer, want string
 	}{
-		{"GET /containers/fit/json", http.StatusOK, withPackages, "job fit cannot get other packages"},
-		{"GET /containers/plot/json", http.StatusOK, withPackages, "job plot cannot get other packages"},
+		{"GET /containers/fit/json", http.StatusOK, withPackages, "the flags of job fit are unknown"},
+		{"GET /containers/plot/json", http.StatusOK, withPackages, "the flags of job plot are unknown"},
 		{"GET /containers/plot/json", http.StatusBadGateway, `{}`, "no host of job plot answers"},
 		{"POST /ddocker/queue/plot/code", http.StatusConflict, `{"message":"no"}`, "would keep old code"},
 		{"GET /containers/fit/changes", http.StatusBadGateway, `{"message":"no"}`, "not all members could be checked"},

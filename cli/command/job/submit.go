@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ddocker/cli/apiclient"
+	"ddocker/cli/code"
 	"ddocker/cli/command"
 	"ddocker/cli/command/completion"
 	"ddocker/cli/command/container"
@@ -40,14 +41,20 @@ type submitOptions struct {
 	list              table.Listing
 	nodesFlags
 	sweepFlags
+	// typed has the flags of the command line. Submission is what the members keep of them.
+	typed      []protocol.Flag
+	submission protocol.Submission
+	like       likeFlag
+
 	key     string      // with --mpi
 	series  *series     // nil with --name
 	earlier *earlierRun // nil unless a job is to leave its name to this one
 }
 
 // NewSubmit returns the command "ddocker submit".
-func NewSubmit(a *command.App) *cobra.Command {
-	o := &submitOptions{}
+func NewSubmit(a *command.App) *cobra.Command { return newSubmit(a, &submitOptions{}) }
+
+func newSubmit(a *command.App, o *submitOptions) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "submit [OPTIONS] IMAGE [COMMAND] [ARG...]",
 		Short: "Run a batch job on a copy of this directory",
@@ -55,16 +62,29 @@ func NewSubmit(a *command.App) *cobra.Command {
 			"Files that .gitignore or .ddockerignore name are left out. The command prints the job's name and returns; " +
 			"follow the job with \"ddocker jobs\".\n\n" +
 			"--each makes a sweep: one member for each combination of values, which replace {name} in the command, " +
-			"variables and mounts. --runs takes the values from a file. --nodes makes a multi-node job, in which torchrun needs no flags.",
+			"variables and mounts. --runs takes the values from a file. --nodes makes a multi-node job, in which torchrun needs no flags.\n\n" +
+			"--like submits the code, packages, image, versions of datasets, flags and command of a job or member again. " +
+			"Flags replace the old ones, and arguments the command.",
 		Example: "  ddocker submit --gpus 1 --follow IMAGE python train.py\n" +
 			"  ddocker submit --gpus 1 --packages requirements.txt IMAGE python train.py\n" +
 			"  ddocker submit --gpus 1 --name lr --each lr=1e-3,3e-4 --each seed=1..3 \\\n" +
 			"      IMAGE python train.py --lr {lr} --seed {seed}\n" +
+			"  ddocker submit --like lr --each seed=4..6\n" +
 			"  ddocker submit --nodes 2 --gpus 4 --name llm IMAGE torchrun train.py",
-		Args:              o.NeedImage,
+		Args: func(c *cobra.Command, args []string) error {
+			if c.Flags().Changed("like") {
+				return nil
+			}
+			return o.NeedImage(c, args)
+		},
 		ValidArgsFunction: completion.Names(a, 1, completion.ImageNames),
 		RunE: func(c *cobra.Command, args []string) error {
-			o.TakeArguments(args)
+			o.typed = listTypedFlags(c, a.Args)
+			if !c.Flags().Changed("like") {
+				o.TakeArguments(args)
+			} else if err := o.takeLike(c.Context(), a, c, args); err != nil {
+				return command.Refused(err)
+			}
 			if err := checkSubmit(a, c, o); err != nil {
 				return command.Refused(err)
 			}
@@ -89,6 +109,7 @@ func NewSubmit(a *command.App) *cobra.Command {
 	f.StringVar(&o.timeLimit, "time-limit", "", "Stop and fail a member after this `TIME`, such as 12h")
 	o.nodesFlags.addFlags(f)
 	f.BoolVar(&o.rerun, "rerun", false, "Keep an ended job of this name as NAME.1, and run again")
+	f.StringVar(&o.like.name, "like", "", "Submit what this `JOB` or member has run, with other flags if given")
 	f.BoolVar(&o.dryRun, "dry-run", false, "Only check the job, and list its members and files")
 	f.StringVar(&o.list.Format, "format", "", "With --dry-run: print 'json', or use a Go template")
 	f.BoolVarP(&o.follow, "follow", "f", false, "Show the output, and return the job's exit code")
@@ -97,6 +118,7 @@ func NewSubmit(a *command.App) *cobra.Command {
 		f.MarkHidden(name)
 	}
 	f.Lookup("name").Usage = "Name of the job (default: based on the directory)"
+	_ = c.RegisterFlagCompletionFunc("like", completion.Names(a, 0, jobNames)) // the flag exists
 	c.RegisterFlagCompletionFunc("after", completion.Names(a, 0, jobNames))
 	c.RegisterFlagCompletionFunc("after-any", completion.Names(a, 0, jobNames))
 	return c
@@ -135,7 +157,7 @@ func (o *submitOptions) check() error {
 	switch h := o.Request.HostConfig; {
 	case o.Name != "" && !apiclient.JobName.MatchString(o.Name), len(o.Name) == 1 && !o.isSweep() && o.nodes == 0:
 		return fmt.Errorf("invalid --name %q: use 2 to 128 letters, digits and _.-, starting with a letter or digit", o.Name)
-	case !slices.Contains([]string{"collect", "inspect", "ls", "unblock", "update"}, o.Name) && // see orJobOfThatName
+	case !slices.Contains([]string{"collect", "diff", "inspect", "ls", "unblock", "update"}, o.Name) && // see orJobOfThatName
 		slices.ContainsFunc(NewJobs(nil).Commands(), func(c *cobra.Command) bool { return c.Name() == o.Name }):
 		return fmt.Errorf(`invalid --name: "ddocker jobs %s" is a command: choose another name`, o.Name)
 	case strings.Contains(o.Image, "{"):
@@ -158,7 +180,7 @@ func (o *submitOptions) check() error {
 
 // runSubmit makes the members of the job, and sets o.name.
 func runSubmit(ctx context.Context, a *command.App, o *submitOptions) error {
-	if err := container.ReadFlags(ctx, a, &o.CreateOptions); err != nil {
+	if err := o.readFlags(ctx, a); err != nil {
 		return err
 	}
 	if len(o.outputs) > 0 { // its path may have the sweep's values
@@ -174,7 +196,7 @@ func runSubmit(ctx context.Context, a *command.App, o *submitOptions) error {
 	if len(o.outputs) > 0 {
 		o.Request.Config.Labels[protocol.LabelSweepSize] = strconv.Itoa(len(points))
 	}
-	tree, err := o.ReadFiles(ctx, a)
+	tree, err := o.readFiles(ctx, a)
 	if err == nil {
 		err = checkSweepPaths(a, o, points, tree)
 	}
@@ -188,6 +210,10 @@ func runSubmit(ctx context.Context, a *command.App, o *submitOptions) error {
 	if o.completeRequest(); tree != nil { // after the hash: a copy of the directory makes the same job
 		o.Request.Config.Labels[protocol.LabelJobDir] = filepath.Base(tree.Root)
 		o.Request.Config.Labels[protocol.LabelJobDirHash] = hashShort(tree.Root)
+	} else if o.Earlier != nil && o.Earlier.KeepsCode {
+		for _, label := range []string{protocol.LabelJobDir, protocol.LabelJobDirHash} {
+			o.Request.Config.Labels[label] = o.Earlier.Labels[label]
+		}
 	}
 	if o.dryRun {
 		return rehearse(ctx, a, o, points, tree)
@@ -240,6 +266,38 @@ func runSubmit(ctx context.Context, a *command.App, o *submitOptions) error {
 		fmt.Fprintln(a.Stdout, o.Name)
 	}
 	return nil
+}
+
+// readFlags makes the request of the flags, and notes them for the members.
+func (o *submitOptions) readFlags(ctx context.Context, a *command.App) error {
+	if err := container.ReadFlags(ctx, a, &o.CreateOptions); err != nil {
+		return err
+	}
+	if o.like.run == nil {
+		o.noteSubmission()
+		return nil
+	}
+
+	if err := o.inheritInRequest(); err != nil {
+		return err
+	}
+	o.noteSubmission()
+	o.inheritPlace()
+	return nil
+}
+
+// readFiles reads the directory and the file of packages. The tree is nil if no directory is sent.
+func (o *submitOptions) readFiles(ctx context.Context, a *command.App) (*code.Tree, error) {
+	tree, err := o.ReadFiles(ctx, a)
+	if err != nil || o.Earlier == nil {
+		return tree, err
+	}
+
+	cluster, err := a.Connect()
+	if err != nil {
+		return nil, err
+	}
+	return tree, o.ChooseImage(ctx, cluster)
 }
 
 // completeRequest adds what all members have, and the hash of it all.
@@ -303,7 +361,9 @@ func (o *submitOptions) memberRequest(p batch.Point) client.ContainerCreateOptio
 	request.Name = o.memberName(p)
 	request.Config, request.HostConfig = o.template().Fill(p)
 	request.Config.Env = append(request.Config.Env, o.array.Variables(p, request.Config.Env)...)
+	request.Config.Env = append(request.Config.Env, o.encodeSubmission())
 	labels := request.Config.Labels
+	o.like.pinData(labels)
 	if labels[protocol.LabelJob] = o.Name; p.Index > 0 {
 		labels[protocol.LabelJobIndex], labels[protocol.LabelJobValues] = strconv.Itoa(p.Index), p.String()
 	}

@@ -79,7 +79,7 @@ func tryMembers(ctx context.Context, a *command.App, cluster apiclient.Connectio
 // if the cluster has one.
 func checkImage(ctx context.Context, a *command.App, cluster *apiclient.Connection, o *container.CreateOptions, tree *code.Tree) error {
 	isKnown, err := findImage(ctx, a, cluster, o.Image, o.Pull)
-	if err == nil && o.Packages.File != "" {
+	if err == nil && o.InstallsPackages() {
 		isKnown, err = o.PlanEnvironment(ctx, a, cluster, isKnown)
 	}
 	if err != nil || tree == nil {

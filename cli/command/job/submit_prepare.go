@@ -68,6 +68,9 @@ func prepareJob(ctx context.Context, a *command.App, cluster *apiclient.Connecti
 		if tree != nil {
 			base = filepath.Base(tree.Root)
 		}
+		if o.like.run != nil {
+			base = seriesSuffix.ReplaceAllString(o.like.run.job.Name, "")
+		}
 		base = container.SafeName(base[:min(len(base), 20)]) + "_" + hashShort(o.Request.Config.Labels[protocol.LabelSubmit], o.Image, container.UserName(a))[:6]
 		o.series = &series{base: base}
 		return o.takeNextName(ctx, cluster, points)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 
@@ -23,6 +24,9 @@ var errOvertaken = errors.New("another submit has taken the job's name")
 
 // maxDoubts is how many names a submit gives up for conflicts that no visible job explains. They may have another cause.
 const maxDoubts = 10
+
+// seriesSuffix matches what a series or a rerun has added to the name of a job.
+var seriesSuffix = regexp.MustCompile(`(_[0-9a-f]{6})?(\.\d+)?$`)
 
 // series is an unnamed submit's search for a name.
 type series struct {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 
 	"github.com/spf13/pflag"
 
@@ -15,7 +16,7 @@ import (
 type sweepFlags struct {
 	each     []string
 	runsFile string
-	runs     []batch.Point // those of runsFile
+	runs     []batch.Point // those of runsFile, or of the job that is repeated
 	array    batch.Array
 	switches []string // see [jobs.ListSwitches]
 }
@@ -25,7 +26,7 @@ func (o *sweepFlags) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&o.runsFile, "runs", "", "Run once for each row of a CSV or JSON lines `FILE`")
 }
 
-func (o *sweepFlags) isSweep() bool { return len(o.each) > 0 || o.runsFile != "" }
+func (o *sweepFlags) isSweep() bool { return len(o.each) > 0 || o.runsFile != "" || o.runs != nil }
 
 func (o *submitOptions) template() batch.Template {
 	request := o.CreateRequest()
@@ -52,7 +53,7 @@ func listPoints(a *command.App, o *submitOptions) (points []batch.Point, err err
 	if points, err = batch.Expand(o.runs, o.each); err != nil {
 		return nil, err
 	}
-	o.switches, o.array = batch.ListSwitches(points), batch.NewArray(points)
+	o.switches, o.array = slices.Compact(slices.Sorted(slices.Values(append(o.switches, batch.ListSwitches(points)...)))), batch.NewArray(points)
 
 	if o.nodes > 0 {
 		points = make([]batch.Point, o.nodes)

@@ -42,9 +42,12 @@ func TestSubmitMakesAMemberForEachCombination(t *testing.T) {
 		t.Error("the directory has no hash")
 	}
 	delete(got.Labels, protocol.LabelJobDirHash)
+	const submission = `DDOCKER_SUBMISSION={"Flags":[{"Name":"after","Value":"prep"},{"Name":"retries","Value":"2"},{"Name":"parallel","Value":"3"},` +
+		`{"Name":"gpus","Value":"1"},{"Name":"workdir","Value":"src"},{"Name":"secret","Value":"KEY"},{"Name":"each","Value":"lr=a,b"},` +
+		`{"Name":"each","Value":"seed=1..250"},{"Name":"env","Value":"LR={lr}"}],"Command":["train","{seed}"]}`
 	want := container.Config{
 		Image: got.Image, Cmd: []string{"train", "2"}, Env: []string{"KEY={lr}", "LR=b", "PYTHONUNBUFFERED=1",
-			"SLURM_ARRAY_TASK_ID=252", "SLURM_ARRAY_TASK_COUNT=500", "SLURM_ARRAY_TASK_MIN=1", "SLURM_ARRAY_TASK_MAX=500", "SLURM_ARRAY_TASK_STEP=1"},
+			"SLURM_ARRAY_TASK_ID=252", "SLURM_ARRAY_TASK_COUNT=500", "SLURM_ARRAY_TASK_MIN=1", "SLURM_ARRAY_TASK_MAX=500", "SLURM_ARRAY_TASK_STEP=1", submission},
 		WorkingDir: "/workspace/src", Volumes: got.Volumes,
 		Labels: map[string]string{protocol.LabelJob: "lr", protocol.LabelJobIndex: "252", protocol.LabelSweepSize: "500", protocol.LabelJobValues: "lr=b seed=2", protocol.LabelJobAfter: "prep",
 			protocol.LabelJobDir: "proj", protocol.LabelJobRetries: "2", protocol.LabelJobParallel: "3", protocol.LabelWait: "", protocol.LabelPorts: "0", protocol.LabelSecrets: "KEY",

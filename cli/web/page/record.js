@@ -14,6 +14,10 @@ const few = list => (list.length > fewKinds ? [...list.slice(0, fewKinds - 1), `
 
 const describeImage = r => facts(r.Image, r.ImageID?.replace('sha256:', '').slice(0, 12));
 const describeCommit = r => r.GitCommit && r.GitCommit.slice(0, 12) + (r.GitDirty ? ', with uncommitted changes' : '');
+const describeCode = r => r.Code?.replace('sha256:', '').slice(0, 12);
+const describeSize = ({ Resources: { Cores, MemoryBytes } = {} }) => facts(Cores && count(Cores, 'core'), MemoryBytes && size(MemoryBytes));
+const describeVariables = r => Object.entries(r.Variables ?? {}).map(([name, value]) => `${name}=${quote(value)}`).join(' ');
+const describeAttempt = a => facts(`${a.Host}, ${clock(a.StartedTime)}`, a.ExitCode !== undefined && `exit code ${a.ExitCode}`, a.Cause);
 const describeGPUs = r => distinct(r.GPUs ?? []).map(name => `${r.GPUs.filter(one => one === name).length} × ${name}`).join(', ');
 
 // fact shows what describe says about the records: once if they agree, or else each text with its number of members.
@@ -82,10 +86,15 @@ export function recordSection(job, { value, error }) {
       fact('Image', records, describeImage),
       command(records),
       values(records),
+      fact('Variables', records, describeVariables),
+      fact('Directory', records, r => r.WorkingDir),
+      fact('Code', records, describeCode),
+      fact('Environment', records, r => r.Environment),
       fact('Commit', records, describeCommit),
       kinds(r => r.Inputs?.map(input => input.Path)).map(path => fact('Input ' + path, records, r => r.Inputs?.find(input => input.Path === path)?.Dataset)),
       hosts.length > 0 && entry(hosts.length > 1 ? 'Hosts' : 'Host', hosts.join(', ')),
       fact('GPUs', records, describeGPUs),
-      records.length === 1 && records[0].Attempt > 1 && entry('Attempt', records[0].Attempt),
+      fact('Size', records, describeSize),
+      records.length === 1 && records[0].Attempt > 1 && entry('Attempt', h('p', records[0].Attempt), records[0].Attempts?.map(a => h('p.soft', describeAttempt(a)))),
       times(records)));
 }

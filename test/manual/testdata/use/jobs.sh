@@ -20,8 +20,9 @@ upto 'ddocker jobs lr'
 await_peak lr
 upto 'ddocker jobs wait lr'
 release
-upto 'ddocker submit --name big'
+upto 'ddocker jobs diff'
 as alice@gpu1 'ddocker jobs wait trial'
+upto 'ddocker submit --name big'
 hold
 upto 'ddocker jobs wait big'
 await_peak big

@@ -1,0 +1,315 @@
+package job
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"ddocker/cli/command"
+	"ddocker/cli/command/container"
+	"ddocker/cli/command/job/batch"
+	"ddocker/cli/console"
+	"ddocker/protocol"
+	"ddocker/protocol/advice"
+)
+
+// --like sets the flags that an earlier job was submitted with, unless the command line has them. From there on, it is an
+// ordinary submit, on the earlier job's image and with its versions of datasets.
+
+// likeFlag is --like.
+type likeFlag struct {
+	name string
+	run  *pastRun // nil without the flag
+	// inherited are the job's flags that the command line does not replace.
+	inherited []protocol.Flag
+	// sources has the job's versions of datasets, by NAME:PATH.
+	sources map[string]protocol.DatasetRef
+	// keepsPlace says that one member of a sweep is repeated with its own values.
+	keepsPlace bool
+}
+
+// takeLike completes the command line from the job of --like. The arguments are a command.
+func (o *submitOptions) takeLike(ctx context.Context, a *command.App, c *cobra.Command, args []string) error {
+	if o.like.name == "" { // mostly from a variable that was not set
+		return errors.New(`--like is empty: name a job, as "ddocker jobs" lists them`)
+	}
+	cluster, err := a.Connect()
+	if err != nil {
+		return err
+	}
+	run, err := findRun(ctx, cluster, o.like.name, askRuns())
+	if err == nil && run.job.Nodes > 0 && run.name != run.job.Name { // a rank cannot run alone
+		run, err = findRun(ctx, cluster, run.job.Name, askRuns())
+	}
+	if err != nil {
+		return err
+	}
+
+	if err := run.checkSameCode("name one of the members, or add --code"); err != nil && !c.Flags().Changed("code") {
+		return err
+	}
+	if image := protocol.NewRecord(&run.job, run.member, &run.config).Image; len(args) > 0 && args[0] == image {
+		return fmt.Errorf("with --like, the arguments are only the command: leave out %s, or choose an image with --image", image)
+	}
+	if o.rerun && !c.Flags().Changed("name") {
+		if run.name != run.job.Name {
+			return fmt.Errorf("--rerun replaces a whole job, and %s is one member: add --name, or leave out --rerun", run.name)
+		}
+		if err := c.Flags().Set("name", run.job.Name); err != nil {
+			return err
+		}
+	}
+
+	o.Command = args
+	if err := o.inheritFlags(a, c, run); err != nil {
+		return err
+	}
+	if err := errors.Join(o.inheritValues(c), o.inheritData(), o.checkVolumes(ctx, cluster)); err != nil {
+		return err
+	}
+	o.tellInherited(a)
+	return nil
+}
+
+// inheritFlags sets the flags and the command of a run that the command line lacks. Variables and labels follow in inheritInRequest.
+func (o *submitOptions) inheritFlags(a *command.App, c *cobra.Command, run *pastRun) error {
+	if run.submission == nil {
+		return fmt.Errorf(`the flags of job %[1]s are unknown, because a script or an earlier release has submitted it: repeat its submit by hand, as "ddocker jobs inspect %[1]s" describes it`, run.job.Name)
+	}
+	o.like.run, o.like.inherited = run, o.listInherited(run)
+	if err := o.checkForeignFlags(); err != nil {
+		return err
+	}
+
+	secrets, err := container.ReadSecrets(a, listValues(o.like.inherited, "secret"))
+	if err != nil {
+		return fmt.Errorf("job %s has secrets, and a new job gets yours: %w", run.job.Name, err)
+	}
+	fill := func(text string) string {
+		for name, value := range secrets {
+			text = strings.ReplaceAll(text, markSecret(name), value)
+		}
+		return text
+	}
+
+	if len(o.Command) == 0 {
+		o.Command = nil
+		for _, word := range run.submission.Command {
+			o.Command = append(o.Command, fill(word))
+		}
+	}
+	for i, f := range o.like.inherited {
+		switch f.Name {
+		case "each":
+		case "env", "label":
+			o.like.inherited[i].Value = fill(f.Value)
+		default:
+			if err := c.Flags().Set(f.Name, fill(f.Value)); err != nil {
+				return fmt.Errorf("take the flags of job %s: %w", run.job.Name, err)
+			}
+			o.typed = append(o.typed, f)
+		}
+	}
+
+	given := c.Flags().Changed
+	o.ImportDirs, o.switches = run.submission.ImportDirs, run.submission.Switches
+	o.TakeEarlier(&container.Earlier{Member: run.member, Labels: run.config.Labels, KeepsCode: !given("code") && !given("no-code"), KeepsImage: !given("image")})
+	return nil
+}
+
+// listInherited returns those of a run's flags that the command line does not replace.
+func (o *submitOptions) listInherited(run *pastRun) []protocol.Flag {
+	hasRun := slices.ContainsFunc(run.job.Members, func(m protocol.Member) bool { return m.HasRun })
+	return slices.DeleteFunc(run.listFlags(), func(f protocol.Flag) bool {
+		isGiven := slices.ContainsFunc(o.typed, func(given protocol.Flag) bool { return keyOf(given) == keyOf(f) })
+		isMet := hasRun && (f.Name == "after" || f.Name == "after-any") // the new job has the versions that those jobs have made
+		return isGiven || isMet || slices.Contains(unkeptFlags, f.Name)
+	})
+}
+
+// listFlags returns the submitted flags, with the size and the time limit that "jobs update" may have given to the members.
+func (r *pastRun) listFlags() []protocol.Flag {
+	flags := slices.Clone(r.submission.Flags)
+	replace := func(name, value string, others ...string) {
+		flags = slices.DeleteFunc(flags, func(f protocol.Flag) bool { return f.Name == name || slices.Contains(others, f.Name) })
+		flags = append(flags, protocol.Flag{Name: name, Value: value})
+	}
+
+	submitted, _ := protocol.ParseTimeLimit(r.config.Labels[protocol.LabelJobTimeLimit]) // zero without a limit
+	if limit := r.job.TimeLimit; limit > int64(submitted.Seconds()) {
+		replace("time-limit", fmt.Sprint(limit, "s"))
+	}
+
+	resized := slices.DeleteFunc(slices.Clone(r.job.Members), func(m protocol.Member) bool { return !m.Run.IsResized })
+	if len(resized) == 0 {
+		return flags
+	}
+	run := slices.MaxFunc(resized, func(a, b protocol.Member) int {
+		return cmp.Compare(a.Run.Resources.MemoryBytes, b.Run.Resources.MemoryBytes)
+	}).Run
+	gpus := strconv.Itoa(len(run.GPUs))
+	if models := slices.Compact(slices.Clone(run.GPUs)); len(models) == 1 {
+		gpus += ":" + models[0]
+	}
+	if run.Resources.GPUShareBytes > 0 {
+		gpus += fmt.Sprint(",share=", run.Resources.GPUShareBytes)
+	}
+	replace("gpus", gpus, "type")
+	replace("cpus", fmt.Sprint(run.Resources.Cores), "cpuset-cpus", "cpu-quota", "cpu-period")
+	replace("memory", fmt.Sprint(run.Resources.MemoryBytes), "memory-swap")
+	return flags
+}
+
+// inheritInRequest adds the job's variables and labels to the request, where files may have set them, too.
+func (o *submitOptions) inheritInRequest() error {
+	config := o.Request.Config
+	var hidden []string
+	for _, f := range o.like.inherited {
+		name, value, _ := strings.Cut(f.Value, "=")
+		_, hasLabel := config.Labels[name]
+		switch {
+		case f.Name == "label" && !hasLabel:
+			config.Labels[name] = value
+		case f.Name != "env", setsVariable(config.Env, name):
+		case f.IsHidden:
+			hidden = append(hidden, name)
+		default:
+			config.Env = append(config.Env, f.Value)
+		}
+	}
+
+	if job := &o.like.run.job; len(hidden) > 0 {
+		return fmt.Errorf("job %s sets variables whose values only %s can read: %s. Ask for them, and give each with -e NAME=VALUE", job.Name, job.User, strings.Join(hidden, ", "))
+	}
+	return nil
+}
+
+func setsVariable(env []string, name string) bool {
+	return slices.ContainsFunc(env, func(variable string) bool { return variable == name || strings.HasPrefix(variable, name+"=") })
+}
+
+// inheritValues gives the new job the values of the members, but for those that the command line replaces.
+func (o *submitOptions) inheritValues(c *cobra.Command) error {
+	run := o.like.run
+	job, given := &run.job, o.each
+	if c.Flags().Changed("runs") || job.Nodes > 0 {
+		return nil
+	}
+
+	isOne := run.name != job.Name || job.Size() == 1
+	if !isOne && len(run.submission.Columns) == 0 {
+		// The order of the flags is that of the members.
+		o.each = nil
+		for _, old := range listValues(run.submission.Flags, "each") {
+			name, _, _ := strings.Cut(old, "=")
+			if at := slices.IndexFunc(given, func(each string) bool { return strings.HasPrefix(each, name+"=") }); at >= 0 {
+				old, given = given[at], slices.Delete(slices.Clone(given), at, at+1)
+			}
+			o.each = append(o.each, old)
+		}
+		o.each = append(o.each, given...)
+		return nil
+	}
+
+	if lacking := job.Size() - len(job.Members); !isOne && lacking > 0 {
+		return fmt.Errorf("job %s lacks %s, whose values were only in its file of runs: give that again with --runs FILE", job.Name, console.Count(lacking, "member"))
+	}
+	o.like.keepsPlace = isOne && len(given) == 0
+	for _, m := range job.Members {
+		row := batch.Point{Index: len(o.runs) + 1}
+		for name, value := range protocol.ParseValues(m.Values) {
+			if !setsVariable(given, name) {
+				row.Names, row.Values = append(row.Names, name), append(row.Values, value)
+			}
+		}
+		isRepeated := len(given) > 0 && slices.ContainsFunc(o.runs, func(other batch.Point) bool { return slices.Equal(other.Values, row.Values) })
+		if len(row.Names) > 0 && !isRepeated {
+			o.runs = append(o.runs, row)
+		}
+	}
+	return nil
+}
+
+// inheritPlace gives the repetition of one member its number in the sweep, from which the program may take its task.
+func (o *submitOptions) inheritPlace() {
+	if !o.like.keepsPlace || o.runs == nil {
+		return
+	}
+
+	config := o.Request.Config
+	for _, variable := range o.like.run.config.Env {
+		if name, _, _ := strings.Cut(variable, "="); slices.Contains(protocol.PlaceVariables(), name) && !setsVariable(config.Env, name) {
+			config.Env = append(config.Env, variable)
+		}
+	}
+}
+
+// inheritData notes the versions that the members have mounted, and refuses if one is gone.
+func (o *submitOptions) inheritData() error {
+	run := o.like.run
+	o.like.sources = map[string]protocol.DatasetRef{}
+	var gone []string
+	for _, m := range run.job.Members {
+		for _, input := range m.Run.Inputs {
+			if slices.ContainsFunc(o.typed, func(f protocol.Flag) bool {
+				return keyOf(f) == "mount "+input.Path && !slices.Contains(o.like.inherited, f)
+			}) {
+				continue
+			}
+
+			source, err := protocol.ParseDatasetRef(m.Run.Sources[input.Path])
+			if err != nil {
+				gone = append(gone, input.Dataset+" at "+input.Path)
+				continue
+			}
+			key := source.Name + ":" + input.Path
+			if other, isKnown := o.like.sources[key]; isKnown && other != source {
+				return fmt.Errorf("the members of job %s have read both %s and %s at %s: name one of the members, or choose with --data", run.job.Name, other, source, input.Path)
+			}
+			o.like.sources[key] = source
+		}
+	}
+
+	if gone = slices.Compact(slices.Sorted(slices.Values(gone))); len(gone) > 0 {
+		return fmt.Errorf("%s has read datasets that have been removed: %s. Mount others with --data NAME:PATH", run.name, console.JoinFew(fewNames, gone))
+	}
+	return nil
+}
+
+// pinData gives the mounts in a member's labels the versions of the job that is repeated.
+func (l *likeFlag) pinData(labels map[string]string) {
+	requests, err := protocol.ParseDataLabel(labels[protocol.LabelData])
+	if err != nil || len(requests) == 0 || len(l.sources) == 0 { // the create refuses an invalid label
+		return
+	}
+
+	entries := make([]string, len(requests))
+	for i, r := range requests {
+		r.Ref = cmp.Or(l.sources[r.Ref.Name+":"+r.Target], r.Ref)
+		entries[i] = r.String()
+	}
+	labels[protocol.LabelData] = strings.Join(entries, ",")
+}
+
+// tellInherited names the flags that the job gets without the user having typed them.
+func (o *submitOptions) tellInherited(a *command.App) {
+	var words []string
+	for _, f := range o.like.inherited {
+		switch f.Name {
+		case "each":
+		case "env", "label": // their values may be long, or private
+			words = append(words, keyOf(f))
+		default:
+			words = append(words, advice.Shell("--"+f.Name+"="+f.Value))
+		}
+	}
+	if len(words) > 0 {
+		fmt.Fprintf(a.Stderr, "Flags from %s: %s\n", o.like.run.name, console.OneLine(strings.Join(words, " ")))
+	}
+}
