@@ -21,6 +21,7 @@ import (
 	"ddocker/cli/command/job"
 	"ddocker/cli/command/login"
 	"ddocker/cli/command/node"
+	"ddocker/cli/command/skill"
 	"ddocker/cli/command/system"
 	"ddocker/cli/command/usage"
 	"ddocker/cli/command/user"
@@ -92,7 +93,7 @@ func NewRoot(a *command.App) *cobra.Command {
 	addGroup(root, clusterTitle, node.NewSMI(a), node.NewNodes(a), user.NewWhoami(a), usage.NewCommand(a), user.NewNotices(a), dashboard.NewWeb(a), system.NewVersion(a))
 	addGroup(root, imageTitle, image.NewImages(a), image.NewRmi(a), container.NewCommit(a), image.NewTag(a))
 	addGroup(root, storageTitle, dataset.NewCommand(a))
-	addGroup(root, clientTitle, login.NewContext(a), completion.NewCommand(), newMan(a), login.NewTunnel(a))
+	addGroup(root, clientTitle, login.NewContext(a), completion.NewCommand(), skill.NewCommand(a), newMan(a), login.NewTunnel(a))
 	addGroup(root, adminTitle, cluster.NewDoctor(a), cluster.NewConfig(a), user.NewCommand(a), user.NewChown(a), cluster.NewAudit(a),
 		node.NewCommand(a), node.NewLeave(a), node.NewToken(a), cluster.NewCA(a), cluster.NewRaft(a))
 	addGroup(root, adminTitle, a.Extra...)
