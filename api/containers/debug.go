@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"ddocker/api/fleet"
@@ -51,12 +52,23 @@ func (a *Containers) createCopy(w http.ResponseWriter, c *fleet.Call) error {
 	}
 	inspection = replaceForeignSecrets(inspection, t.Owner(), "")
 	asked := editInspection(inspection, t.Placement, a.objects.ClientNetworkIDs(t.Node), nil) // volumes keep the engine's names
-	order, err := a.orderCopy(c, t, addOrigin(asked, a.Hosts.Name(t.Node)), image, &size)
-	defer a.cleanUpCopy(ctx, c, t, image, order)
-	if err != nil {
-		return a.CallVolumes(c).InRefusal(err)
+	asked = addOrigin(asked, a.Hosts.Name(t.Node))
+
+	var order *Order
+	defer func() { a.cleanUpCopy(ctx, c, t, image, order) }()
+	create := func(lacking []*ledger.Object) error {
+		if order, err = a.orderCopy(c, t, asked, image, &size, lacking); err != nil {
+			return a.CallVolumes(c).InRefusal(err)
+		}
+		return a.createOrdered(w, c, order)
 	}
-	return a.createOrdered(w, c, order)
+
+	// The container's own files can be read although a volume cannot come back to its host.
+	err = create(nil)
+	if away := a.listAwayVolumes(t); ledger.RefusalIn(err) != nil && len(away) > 0 {
+		err = create(away)
+	}
+	return err
 }
 
 // cleanUpCopy removes the image with a container's files, and also the copy if the client has gone. Order may be nil.
@@ -87,7 +99,7 @@ func (a *Containers) saveFiles(ctx context.Context, t ledger.Target) (image stri
 
 // orderCopy returns the order for a copy of the inspected container. Its fields are not admitted again: they include what
 // additional_options and the engine have added. The holder checks the copy as it would check the original.
-func (a *Containers) orderCopy(c *fleet.Call, t ledger.Target, inspection []byte, image string, size *protocol.Size) (*Order, error) {
+func (a *Containers) orderCopy(c *fleet.Call, t ledger.Target, inspection []byte, image string, size *protocol.Size, lacking []*ledger.Object) (*Order, error) {
 	body, err := engine.Rebuild(inspection, "", true)
 	if err != nil {
 		return nil, err
@@ -104,11 +116,17 @@ func (a *Containers) orderCopy(c *fleet.Call, t ledger.Target, inspection []byte
 		"NetworkingConfig": struct{}{}, "MacAddress": "", // the original keeps its addresses and aliases
 	})
 	setApart(config)
+	for _, volume := range lacking {
+		leaveOut(config, volume.Name)
+	}
 	setSize(config, t.Placement, size)
 	top["HostConfig"] = pinMounts(wire.Raw(config), t.Placement)
 	o, err := a.order(c, top)
 	if err != nil {
 		return nil, err
+	}
+	for _, volume := range lacking {
+		o.warnings = append(o.warnings, fmt.Sprintf("volume %s cannot leave host %s now, so the copy lacks it", volume.Name, a.Hosts.Name(volume.Home)))
 	}
 	a.inheritRules(&o.Reserve, t)
 	a.inheritData(o, t.Placement)
@@ -163,6 +181,35 @@ func setApart(config wire.Row) {
 		}
 		return bind
 	})
+}
+
+// listAwayVolumes returns those of a container's volumes that have moved to another host.
+func (a *Containers) listAwayVolumes(t ledger.Target) (away []*ledger.Object) {
+	if t.Placement == nil {
+		return nil
+	}
+	a.Cfg.Log.View(func(l *ledger.Ledger) {
+		for _, name := range t.Placement.Volumes {
+			if o := l.Object(ledger.Volume, name); o != nil && o.Filled && o.Destination() != t.Node {
+				away = append(away, o)
+			}
+		}
+	})
+	return away
+}
+
+// leaveOut takes the mounts of a volume from a HostConfig.
+func leaveOut(config wire.Row, volume string) {
+	var binds []string
+	var mounts []json.RawMessage
+	_, _ = json.Unmarshal(config["Binds"], &binds), json.Unmarshal(config["Mounts"], &mounts) // either may be missing
+	config["Binds"] = wire.Raw(slices.DeleteFunc(binds, func(bind string) bool {
+		return strings.HasPrefix(bind, volume+":")
+	}))
+	config["Mounts"] = wire.Raw(slices.DeleteFunc(mounts, func(m json.RawMessage) bool {
+		var mount struct{ Source string }
+		return json.Unmarshal(m, &mount) == nil && mount.Source == volume
+	}))
 }
 
 // setSize gives a HostConfig the cores of the original, whose placement may be nil, and then what the client has asked for.
