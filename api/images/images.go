@@ -117,7 +117,7 @@ func (a *Images) ImageConfig(ctx context.Context, ref string) imageConfig {
 }
 
 // InspectImage returns Docker's JSON description of an image from a host that has it, or nil if there is
-// none.
+// none. Its names may be outdated.
 func (a *Images) InspectImage(ctx context.Context, ref string) []byte {
 	body, _ := a.inspectImage(ctx, ref)
 	return body
@@ -137,9 +137,14 @@ func (a *Images) askImage(ctx context.Context, ref string) (body []byte, err err
 	if err != nil {
 		return nil, err
 	}
+	if body := a.descriptions.find(found.ID); body != nil {
+		return body, nil
+	}
+
 	err = ledger.NoImage(ref)
 	for i, c := range list {
 		if body, err = a.Hosts.GetOf(ctx, c.ID, "/images/"+c.Ref+"/json", len(list)-i-1); err == nil {
+			a.descriptions.add(body)
 			return body, nil
 		}
 	}

@@ -15,6 +15,8 @@ type Images struct {
 	Builds    Builds    // builds on this node's engine
 	builders  builders
 	stalls    stalls
+
+	descriptions descriptions
 }
 
 // New returns Images that find the networks for builds in o.

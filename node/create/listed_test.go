@@ -3,6 +3,7 @@ package create_test
 import (
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"ddocker/consensus/ledger"
 	"ddocker/node/nodetest"
@@ -62,4 +63,25 @@ func TestTheListOfImagesIsNotUsedAfterAChange(t *testing.T) {
 			h.Twin.Unhang()
 		})
 	}
+}
+
+func TestTheMembersOfASweepShareOneLookAtTheImageStore(t *testing.T) {
+	withListed(t, func(h *nodetest.Host, p *ledger.Placement, _ uint64) {
+		member := *p
+		member.Job = &ledger.Job{Name: "lr", Index: 2}
+		count := func() int {
+			h.Twin.TakeTally()
+			for range 3 {
+				if !h.Images.SeemsProvided(&member) {
+					h.W.Fatal("the list is not used")
+				}
+			}
+			return h.Twin.TakeTally()["GET /images/{ref...}"].Calls
+		}
+		atOnce := count()
+		time.Sleep(time.Second)
+		if later := count(); atOnce != 0 || later != 1 {
+			h.W.Errorf("the store is asked %d times right after its answer, and %d times later", atOnce, later)
+		}
+	})
 }

@@ -14,6 +14,7 @@ type listed struct {
 	watched bool              // the engine's events arrive
 	changes int               // counts what may have made ids wrong
 	ids     map[string]string // the cluster's IDs by name; nil after a change
+	pinged  time.Time         // when the image store last answered for a create
 }
 
 // SetWatched says whether NoteEvent is called for each of the engine's events about images.
@@ -105,14 +106,24 @@ func (n *Images) SeemsProvided(p *ledger.Placement) bool {
 	n.Cfg.Images.Used(p.ImageID)
 	n.Mu.Lock()
 	ok = n.listed.ids[name] == p.ImageID && n.evicting[p.ImageID] == nil
+	followsClosely := p.Job != nil && p.Job.Index > 1 && time.Since(n.listed.pinged) < sharedPing
 	n.Mu.Unlock()
-	return ok && n.storeAnswers()
+	return ok && (followsClosely || n.storeAnswers())
 }
+
+// sharedPing is how long the members of a sweep rely on one answer of the image store.
+const sharedPing = 250 * time.Millisecond
 
 // storeAnswers reports whether the engine's image store answers at once: a create that an engine does
 // not answer cannot go to another host.
 func (n *Images) storeAnswers() bool {
 	ctx, cancel := context.WithTimeout(n.Life, 2*time.Second)
 	defer cancel()
-	return n.Cfg.Engine.PingImages(ctx) == nil
+	if n.Cfg.Engine.PingImages(ctx) != nil {
+		return false
+	}
+	n.Mu.Lock()
+	defer n.Mu.Unlock()
+	n.listed.pinged = time.Now()
+	return true
 }
