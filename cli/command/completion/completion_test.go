@@ -33,6 +33,16 @@ func TestCompletionOffersWhatTheUserCanUse(t *testing.T) {
 	}
 }
 
+func TestCompletionBesideAJobListsNoContainers(t *testing.T) {
+	g := clitest.NewAgent(t)
+	g.Answers("GET /ddocker/now", http.StatusOK, `{"User":"alice","Jobs":[{"Name":"lr"}],"Hosts":[{"Containers":[{"Name":"nb","Owner":"alice","State":"running"}]}]}`)
+	g.Answers("GET /ddocker/jobs", http.StatusOK, `[{"Name":"lr","User":"alice","Members":[{"Name":"lr-1","State":"waits"}]}]`)
+	r := g.Runs(t, "", "__complete", "rm", "")
+	if got := strings.Join(strings.Fields(r.Stdout), " "); got != "nb lr-1 :4" || strings.Contains(strings.Join(g.Asked, " "), "/containers/") {
+		t.Errorf("offers %q after %q", got, g.Asked)
+	}
+}
+
 func TestBashCompletesWithoutItsCompletionPackage(t *testing.T) {
 	const tab = `
 ddocker() { echo "$*" >&3; printf 'nb\nother\n:4\n'; }

@@ -60,7 +60,7 @@ func namesWhere(ctx context.Context, c *apiclient.Connection, want func(candidat
 	}
 
 	var found []candidate
-	if now.OlderJobs > 0 {
+	if len(now.Jobs)+now.OlderJobs > 0 {
 		found, err = listRecent(ctx, c, &now)
 	} else {
 		found, err = listAll(ctx, c)
@@ -81,7 +81,7 @@ func listAll(ctx context.Context, c *apiclient.Connection) (found []candidate, e
 	return found, err
 }
 
-// listRecent avoids the list of all containers, which has every member that has ever ended.
+// listRecent avoids the list of all containers, which has every member that waits or has ever ended.
 func listRecent(ctx context.Context, c *apiclient.Connection, now *protocol.Now) (found []candidate, err error) {
 	rows := slices.Clone(now.Lost)
 	for _, host := range now.Hosts {
