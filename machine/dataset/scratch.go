@@ -47,6 +47,8 @@ func (at slot) pathThrough(link engine.DataLink) string {
 type LayerUser struct {
 	// IsRoot says that it runs as the host's root, who owns the files.
 	IsRoot bool
+	// UID is the host's number for another user, or 0 if that is not known.
+	UID uint32
 	// MountLabel is as for [Store.Relabel].
 	MountLabel string
 }
@@ -68,10 +70,7 @@ func (l *Links) RenewLayer(ctx context.Context, link engine.DataLink, user Layer
 	defer unlock()
 	defer l.noLayers.Store(false)
 
-	err = l.mountLayer(draft, at.version, user.MountLabel)
-	if err == nil && !user.IsRoot {
-		err = draft.openToAll(ctx)
-	}
+	err = l.mountLayer(ctx, draft, at.version, user)
 	if err == nil {
 		err = os.Rename(string(draft), string(ready))
 	}
@@ -81,15 +80,26 @@ func (l *Links) RenewLayer(ctx context.Context, link engine.DataLink, user Layer
 	return l.Connect(ctx, link)
 }
 
-func (l *Links) mountLayer(at layer, version slot, label string) error {
+// mountLayer mounts a layer in which the user may write. Giving her the files costs nothing, and opening them takes a step for each.
+func (l *Links) mountLayer(ctx context.Context, at layer, version slot, user LayerUser) error {
 	for _, dir := range []string{filepath.Dir(string(at)), string(at), string(at.upper()), at.work(), string(at.merged())} {
 		if err := makeDir(dir, dirMode); err != nil {
 			return err
 		}
 	}
-	return l.store.cfg.Disks.MountOverlay(files.Overlay{
-		Lower: string(version), Upper: string(at.upper()), Work: at.work(), At: string(at.merged()), Label: label,
-	})
+
+	o := files.Overlay{
+		Lower: string(version), Upper: string(at.upper()), Work: at.work(), At: string(at.merged()), Label: user.MountLabel, Owner: user.UID,
+	}
+	err := l.store.cfg.Disks.MountOverlay(o)
+	if o.Owner != 0 && errors.Is(err, errors.ErrUnsupported) {
+		o.Owner = 0
+		err = l.store.cfg.Disks.MountOverlay(o)
+	}
+	if err != nil || user.IsRoot || o.Owner != 0 {
+		return err
+	}
+	return at.openToAll(ctx)
 }
 
 // openToAll lets every user write to the directories of a mounted layer, and to its files if that copies no content.

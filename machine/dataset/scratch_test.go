@@ -73,10 +73,10 @@ func (m scratchMount) mustDangle(when string) {
 }
 
 func TestEveryUserChangesALayerButNotTheVersion(t *testing.T) {
-	for _, uid := range []uint32{0, 1000} {
+	for user, uid := range map[LayerUser]uint32{{IsRoot: true}: 0, {}: 1000, {UID: 1000}: 1000} {
 		withScratch(t, func(m scratchMount) {
 			before := m.stat(m.version, "a/b").Sys().(*syscall.Stat_t).Ctim
-			m.renew(LayerUser{IsRoot: uid == 0})
+			m.renew(user)
 			m.runAs(uid, `test -x run; test ! -x a.txt; echo more >>a/b; echo new >void/new; mv snapshots moved; rm a.txt; rm -r blobs
 				test "$(cat a/b)" = innermore`)
 
@@ -86,7 +86,7 @@ func TestEveryUserChangesALayerButNotTheVersion(t *testing.T) {
 				m.Error("a file of the version has been touched")
 			}
 
-			m.renew(LayerUser{IsRoot: uid == 0})
+			m.renew(user)
 			m.runAs(uid, `test "$(cat a/b a.txt)" = "innerafter a/b"; test ! -e void/new`)
 			m.must(m.links.DeleteDropped(m.Context()))
 			if layers, err := os.ReadDir(filepath.Join(m.data, dirRoot, dirScratch)); len(layers) != 1 {
@@ -94,6 +94,20 @@ func TestEveryUserChangesALayerButNotTheVersion(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestALayerForAKnownUserTouchesNoFile(t *testing.T) {
+	withScratch(t, func(m scratchMount) {
+		m.renew(LayerUser{UID: 1000})
+		at := layer(filepath.Join(m.data, dirRoot, dirScratch, m.link.Name()))
+		var top unix.Stat_t
+		m.must(unix.Stat(m.source, &top))
+		if top.Uid == 0 { // this kernel has no idmapped layers
+			m.runAs(1001, "echo more >>a/b")
+		} else if changed := at.measure(m.Context()).Files; changed != 1 || top.Uid != 1000 {
+			m.Errorf("the layer has %d entries, and belongs to %d", changed, top.Uid)
+		}
+	})
 }
 
 func TestOpeningALayerCopiesNoContent(t *testing.T) {

@@ -1,13 +1,11 @@
 package engine
 
 import (
-	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/docker/docker/api/types/container"
 )
@@ -81,23 +79,4 @@ func WithoutDataBinds(mounts []byte) []byte {
 		return mounts
 	}
 	return encoded(own)
-}
-
-// RunsAsHostRoot reports whether a container's program starts as this machine's root, which no program does with userns-remap.
-func (e *Engine) RunsAsHostRoot(ctx context.Context, id string) (bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	info, err := e.lastingInfo(ctx)
-	if err != nil {
-		return false, err
-	}
-	made, err := e.Origin(ctx, id)
-	if err != nil {
-		return false, err
-	}
-
-	var config struct{ User string }
-	err = json.Unmarshal(made.Config, &config)
-	user, _, _ := strings.Cut(config.User, ":")
-	return remapOf(info) == "" && slices.Contains([]string{"", "0", "root"}, user), err
 }

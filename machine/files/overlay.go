@@ -1,10 +1,13 @@
 package files
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"strings"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -14,10 +17,66 @@ type Overlay struct {
 	Lower, Upper, Work, At string
 	// Label is the SELinux label of all its files, or "".
 	Label string
+	// Owner, unless it is 0, is the user to whom root's files in Lower seem to belong. If the kernel or the file system cannot do that,
+	// nothing is mounted, and the error is [errors.ErrUnsupported].
+	Owner uint32
 }
 
 // MountOverlay implements [Disks].
-func (EngineDisks) MountOverlay(o Overlay) (err error) {
+func (d EngineDisks) MountOverlay(o Overlay) error {
+	if o.Owner == 0 {
+		return mountOverlay(o)
+	}
+
+	// The overlay covers its own lower directory, so that one Unmount takes both away.
+	err := bindFor(o.Owner, o.Lower, o.At)
+	if err == nil {
+		o.Lower = o.At
+		err = mountOverlay(o)
+	}
+	if err != nil {
+		return cmp.Or(d.Unmount(o.At), fmt.Errorf("%w: %v", errors.ErrUnsupported, err))
+	}
+	return nil
+}
+
+// bindFor shows a directory read-only at another place, with root's files as those of a user. Overlays take that since Linux 5.19.
+func bindFor(owner uint32, dir, at string) error {
+	// The kernel takes the mapping from a user namespace, which only a process can begin.
+	holder := exec.Command("cat")
+	holder.SysProcAttr = &syscall.SysProcAttr{
+		Cloneflags:  unix.CLONE_NEWUSER,
+		UidMappings: []syscall.SysProcIDMap{{HostID: int(owner), Size: 1}},
+		GidMappings: []syscall.SysProcIDMap{{Size: 1}},
+	}
+	input, err := holder.StdinPipe()
+	if err == nil {
+		err = holder.Start()
+	}
+	if err != nil {
+		return err
+	}
+	users, err := os.Open(fmt.Sprintf("/proc/%d/ns/user", holder.Process.Pid))
+	input.Close()
+	_ = holder.Wait() // it has done its part by existing
+	if err != nil {
+		return err
+	}
+	defer users.Close()
+
+	bind, err := unix.OpenTree(unix.AT_FDCWD, dir, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC)
+	if err != nil {
+		return os.NewSyscallError("open_tree", err)
+	}
+	defer unix.Close(bind)
+	mapped := &unix.MountAttr{Attr_set: unix.MOUNT_ATTR_IDMAP | unix.MOUNT_ATTR_RDONLY, Userns_fd: uint64(users.Fd()), Propagation: unix.MS_PRIVATE}
+	if err := unix.MountSetattr(bind, "", unix.AT_EMPTY_PATH, mapped); err != nil {
+		return os.NewSyscallError("mount_setattr", err)
+	}
+	return os.NewSyscallError("move_mount", unix.MoveMount(bind, "", unix.AT_FDCWD, at, unix.MOVE_MOUNT_F_EMPTY_PATH))
+}
+
+func mountOverlay(o Overlay) (err error) {
 	escape := strings.NewReplacer(`\`, `\\`, `,`, `\,`, `:`, `\:`).Replace
 	needed := fmt.Sprintf("lowerdir=%s,upperdir=%s,workdir=%s", escape(o.Lower), escape(o.Upper), escape(o.Work))
 	if o.Label != "" {
@@ -44,9 +103,13 @@ func (EngineDisks) MountOverlay(o Overlay) (err error) {
 
 // Unmount implements [Disks].
 func (EngineDisks) Unmount(dir string) error {
-	err := unix.Unmount(dir, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW)
-	if err == unix.EINVAL || err == unix.ENOENT {
-		return nil
+	for {
+		switch err := unix.Unmount(dir, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW); err {
+		case nil: // it may have covered another mount
+		case unix.EINVAL, unix.ENOENT:
+			return nil
+		default:
+			return os.NewSyscallError("unmount", err)
+		}
 	}
-	return os.NewSyscallError("unmount", err)
 }

@@ -24,10 +24,11 @@ func (n *Runners) renewLayers(p *ledger.Placement, container string) error {
 	} else if err != nil {
 		return err
 	}
-	user := dataset.LayerUser{MountLabel: has.MountLabel}
-	if user.IsRoot, err = n.Cfg.Engine.RunsAsHostRoot(n.Life, container); err != nil {
+	uid, isKnown, err := n.Cfg.Engine.FindHostUser(n.Life, container)
+	if err != nil {
 		return err
 	}
+	user := dataset.LayerUser{IsRoot: isKnown && uid == 0, UID: uid, MountLabel: has.MountLabel}
 
 	links := create.DataLinksOf(p)
 	for _, m := range p.Data {

@@ -1,6 +1,7 @@
 package filestest
 
 import (
+	"errors"
 	"os"
 
 	"ddocker/machine/files"
@@ -13,6 +14,9 @@ func (d *Disks) RefuseOverlays(why error) { d.noOverlays.Store(&why) }
 func (d *Disks) MountOverlay(o files.Overlay) error {
 	if why := d.noOverlays.Load(); why != nil {
 		return *why
+	}
+	if o.Owner != 0 {
+		return errors.ErrUnsupported
 	}
 	return os.CopyFS(o.At, os.DirFS(o.Lower))
 }
