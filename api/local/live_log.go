@@ -3,11 +3,11 @@ package local
 import (
 	"bufio"
 	"context"
+	"encoding/binary"
 	"io"
 	"net/http"
 	"net/url"
 	"regexp"
-	"slices"
 	"sync"
 	"time"
 
@@ -109,7 +109,9 @@ func (g *liveLog) keepPreviewing(ctx context.Context) {
 
 // send writes one frame. The caller must hold sending.
 func (g *liveLog) send(stream int, stamp, text []byte) error {
-	_, err := stdcopy.NewStdWriter(g.out, stdcopy.Stdout+stdcopy.StdType(stream)).Write(slices.Concat(stamp, text))
+	frame := append(g.out.AvailableBuffer(), byte(stdcopy.Stdout)+byte(stream), 0, 0, 0)
+	frame = binary.BigEndian.AppendUint32(frame, uint32(len(stamp)+len(text)))
+	_, err := g.out.Write(append(append(frame, stamp...), text...))
 	return err
 }
 

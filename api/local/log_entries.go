@@ -29,7 +29,7 @@ func (f writerFunc) Write(p []byte) (int, error) { return len(p), f(p) }
 // copyOutput writes each frame of a container's output with one call. The output of a terminal has no frames: split
 // divides it, and it goes to stdout.
 func copyOutput(output io.Reader, split bufio.SplitFunc, stdout, stderr writerFunc) error {
-	in := bufio.NewReader(output)
+	in := bufio.NewReaderSize(output, 2*entrySize)
 	if first, err := in.Peek(1); err != nil && err != io.EOF {
 		return err
 	} else if err == io.EOF || first[0] <= byte(stdcopy.Systemerr) {
@@ -76,8 +76,15 @@ func splitAnywhere(data []byte, _ bool) (int, []byte, error) {
 
 // cutStamp returns the time before an entry, if it has one, and its text.
 func cutStamp(entry []byte) (stamp, text []byte) {
-	if n := len(zeroStamp); len(entry) >= n && entryStamp.Match(entry[:n]) {
-		return entry[:n], entry[n:]
+	if len(entry) < len(zeroStamp) {
+		return nil, entry
 	}
-	return nil, entry
+	for i, has := range entry[:len(zeroStamp)] { // entryStamp would take longer than all else that is done to an entry
+		if want := zeroStamp[i]; has != want && !(isDigit(has) && isDigit(want)) {
+			return nil, entry
+		}
+	}
+	return entry[:len(zeroStamp)], entry[len(zeroStamp):]
 }
+
+func isDigit(b byte) bool { return '0' <= b && b <= '9' }

@@ -139,12 +139,17 @@ type findings struct {
 func (a *Collector) readSources(ctx context.Context, t task, use func(memberOutput) error) (findings, error) {
 	found := findings{configs: map[string]*protocol.MemberConfig{}}
 	var firstLack error
+	ctx, cancel := context.WithCancel(ctx)
+	sources := &readAhead{collector: a, owner: t.owner, rest: t.Sources}
+	defer sources.reading.Wait()
+	defer cancel()
+
 	for _, p := range t.Sources {
 		take := func(o memberOutput) error {
 			found.configs[p.Container] = o.config
 			return use(o)
 		}
-		err := a.read(ctx, t.owner, p, take)
+		err := sources.readNext(ctx, take)
 		if errors.Is(err, errNoPath) && len(p.Data) > 0 { // an engine says the same if an input is deleted just as the read begins
 			err = a.read(ctx, t.owner, p, take)
 		}

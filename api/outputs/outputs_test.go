@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -319,5 +320,35 @@ func TestAnOutputLeavesOutCredentialsAndNamesThem(t *testing.T) {
 				p.wantFiles(name, "a")
 			}
 		}
+	})
+}
+
+func TestOutputsThatAreReadAheadArriveWholeAndAreReadOnce(t *testing.T) {
+	inPipeline(t, 1, func(p pipeline) {
+		const members, lacking = 12, 5
+		var want []string
+		for i := 1; i <= members; i++ {
+			p.submit(fmt.Sprint("fit-", i), "job.output=models:out", fmt.Sprint("job.size=", members))
+		}
+		for i := 1; i < members; i++ {
+			if name := fmt.Sprint("fit-", i); i == lacking {
+				p.end(name, 0)
+			} else {
+				p.end(name, 0, name)
+				want = append(want, name+"/"+name)
+			}
+		}
+		p.h.DockerCopy("fit-12", "/w/out", "fit-12")
+		p.h.Twin.TakeTally()
+		p.end("fit-12", 0)
+
+		// Only the member without the path is asked again.
+		if got := p.h.Twin.TakeTally()["GET /containers/{id}/archive"].Calls; got != members+1 {
+			p.Errorf("%d archives were asked for", got)
+		}
+		want = append(want, "fit-12/fit-12")
+		slices.Sort(want)
+		p.wantFiles("models@1", want...)
+		p.wantJob("fit", "fit-5")
 	})
 }

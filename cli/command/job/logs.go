@@ -8,11 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/docker/docker/api/types/container"
@@ -67,13 +67,14 @@ func showJobLogs(ctx context.Context, a *command.App, cluster *apiclient.Connect
 	if len(members) == 0 {
 		fmt.Fprintf(a.Stderr, "No member of job %s has started yet: see \"ddocker why %[1]s\".\n", job.Name)
 	}
-	for together := range slices.Chunk(members, max(1, job.Nodes)) {
-		for i, err := range f.mergeLogs(ctx, job, together, o) {
+	for together := range f.readAhead(ctx, job, members, o) {
+		f.screen.gather(func() { mergeByTime(together) })
+		for _, r := range together {
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
-			m, log := together[i], f.logOf(together[i].Name)
-			log.whole, log.ended, log.err = err == nil && m.State != protocol.JobRuns, m.Ended, err
+			m, log := r.member, f.logOf(r.member.Name)
+			log.whole, log.ended, log.err = r.err == nil && m.State != protocol.JobRuns, m.Ended, r.err
 			if log.whole || !follows {
 				log.endLines()
 			}
@@ -118,33 +119,55 @@ type logEntry struct {
 	to   *logStream
 }
 
-// mergeLogs shows what the members' logs have now, in the order of time. It returns the error of each.
-func (f *follower) mergeLogs(ctx context.Context, job *protocol.Job, members []protocol.Member, o container.LogsOptions) []error {
-	var reading sync.WaitGroup
-	sources, failures := make([]chan logEntry, len(members)), make([]error, len(members))
-	for i, m := range members {
-		sources[i] = make(chan logEntry, 64)
-		sendTo := func(stream *logStream) writerFunc {
-			return func(entry []byte) error {
-				at, _ := cutTime(entry)
-				sources[i] <- logEntry{at, bytes.Clone(entry), stream}
-				return nil
-			}
-		}
-		log := f.logOf(m.Name)
-		o := log.resume(logPrefix(job, &m), o)
-		reading.Go(func() {
-			defer close(sources[i])
-			failures[i] = copyLog(ctx, f.cluster, m.Name, o, sendTo(log.stdout), sendTo(log.stderr))
-		})
-	}
-	mergeByTime(sources)
-	reading.Wait()
-	return failures
+// logReading brings what the log of a member has now. Err may be read once entries is closed.
+type logReading struct {
+	member  protocol.Member
+	entries chan logEntry
+	err     error
 }
 
-// mergeByTime shows the entries of sources that are each in order, and holds one entry of each.
-func mergeByTime(sources []chan logEntry) {
+// readAhead yields the readings of the members that run together. Those of the next members begin before it is their turn.
+// They end with ctx.
+func (f *follower) readAhead(ctx context.Context, job *protocol.Job, members []protocol.Member, o container.LogsOptions) iter.Seq[[]*logReading] {
+	return func(yield func([]*logReading) bool) {
+		var begun []*logReading
+		for rest, size := members, max(1, job.Nodes); len(rest)+len(begun) > 0; {
+			for ; len(rest) > 0 && len(begun) < max(size, apiclient.AtOnce); rest = rest[1:] {
+				begun = append(begun, f.beginReading(ctx, job, rest[0], o))
+			}
+			together := begun[:min(size, len(begun))]
+			if !yield(together) {
+				return
+			}
+			begun = begun[len(together):]
+		}
+	}
+}
+
+// beginReading takes only the first entries before they are wanted. The rest waits in the connection, or on the host.
+func (f *follower) beginReading(ctx context.Context, job *protocol.Job, m protocol.Member, o container.LogsOptions) *logReading {
+	r, log := &logReading{member: m, entries: make(chan logEntry, 64)}, f.logOf(m.Name)
+	sendTo := func(stream *logStream) writerFunc {
+		return func(entry []byte) error {
+			at, _ := cutTime(entry)
+			select {
+			case r.entries <- logEntry{at, bytes.Clone(entry), stream}:
+				return nil
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}
+	}
+	o = log.resume(logPrefix(job, &m), o)
+	go func() {
+		defer close(r.entries)
+		r.err = copyLog(ctx, f.cluster, m.Name, o, sendTo(log.stdout), sendTo(log.stderr))
+	}()
+	return r
+}
+
+// mergeByTime shows the entries of readings that are each in order, and holds one entry of each.
+func mergeByTime(readings []*logReading) {
 	type head struct {
 		logEntry
 		rest chan logEntry
@@ -156,12 +179,12 @@ func mergeByTime(sources []chan logEntry) {
 			heads = slices.Insert(heads, at, head{e, source})
 		}
 	}
-	for _, source := range sources {
-		next(source)
+	for _, r := range readings {
+		next(r.entries)
 	}
 	for len(heads) > 0 {
 		first := heads[0]
-		heads = heads[1:]
+		heads = slices.Delete(heads, 0, 1)
 		first.to.Write(first.text) // an error of the output ends the program
 		next(first.rest)
 	}

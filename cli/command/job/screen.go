@@ -23,6 +23,8 @@ const (
 	drawElsewhere  = 2 * time.Second
 	// maxLine is the size in bytes at which an unfinished line is ended.
 	maxLine = 4 << 20
+	// maxGathered is the size in bytes from which gathered lines are written.
+	maxGathered = 32 << 10
 )
 
 // screen shows the lines of several members so that none disturbs another. On a terminal, each line that is still growing
@@ -35,6 +37,10 @@ type screen struct {
 	growing []*screenLine
 	rows    string // as they are drawn
 	due     bool   // a drawing is
+
+	gathers    bool
+	gathered   []byte      // whole lines that are not written yet
+	gatheredOf *screenLine // whose they are
 }
 
 // screenLine is the line that one stream of a member is writing.
@@ -85,15 +91,48 @@ func (s *screen) print(line *screenLine, goesOn bool) error {
 		rows = s.layOutRows()
 	}
 	states := strings.TrimRight(text, "\r")
-	switch movesCursor := console.Control.MatchString(strings.ReplaceAll(console.Colour.ReplaceAllString(states, ""), "\t", "")); {
+	switch {
 	case begun && states == "":
 		return nil
-	case s.terminal && movesCursor:
+	case s.terminal && movesCursor(states):
 		text = protocol.PlainLine(text)
 	default: // each state of a bar overwrites the prefix
 		text = strings.ReplaceAll(strings.TrimPrefix(states, "\r"), "\r", "\r"+line.prefix) + text[len(states):]
 	}
-	return s.write(line.out, line.prefix+text+"\n", rows)
+	if !s.gathers || s.rows+rows != "" {
+		return s.write(line.out, line.prefix+text+"\n", rows)
+	}
+
+	if s.gatheredOf != line || len(s.gathered) > maxGathered {
+		s.flush()
+	}
+	s.gathered, s.gatheredOf = append(append(append(s.gathered, line.prefix...), text...), '\n'), line
+	return nil
+}
+
+func movesCursor(text string) bool {
+	return console.Control.MatchString(strings.ReplaceAll(console.Colour.ReplaceAllString(text, ""), "\t", ""))
+}
+
+// gather spares the lines that show prints a system call each. Their order stays, also between the two streams.
+func (s *screen) gather(show func()) {
+	s.mu.Lock()
+	s.gathers = true
+	s.mu.Unlock()
+	show()
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.gathers = false
+	s.flush()
+}
+
+// flush writes the gathered lines. The caller must hold mu.
+func (s *screen) flush() {
+	if len(s.gathered) > 0 {
+		_, _ = s.gatheredOf.out.Write(s.gathered) // an error of the output ends the program
+	}
+	s.gathered = s.gathered[:0]
 }
 
 func (s *screen) draw() {
@@ -125,6 +164,7 @@ func (s *screen) layOutRows() (rows string) {
 
 // write puts text above the rows, and replaces them. The caller must hold mu.
 func (s *screen) write(out io.Writer, text, rows string) error {
+	s.flush()
 	if s.rows != "" {
 		fmt.Fprintf(console.Raw(s.a.Stdout), "\r\033[%dA\033[J", strings.Count(s.rows, "\n"))
 	}
