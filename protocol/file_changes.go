@@ -10,6 +10,17 @@ import (
 // and the path need not exist yet.
 const PathFileChanges = "/ddocker/containers/{}/file-changes"
 
+// QueryStamp asks for [HeaderFilesStamp] with that archive, or with Docker's of a container's path. With the value [OnlyStamp], the
+// answer of [PathFileChanges] has no body.
+const (
+	QueryStamp = "ddocker.stamp"
+	OnlyStamp  = "only"
+)
+
+// HeaderFilesStamp stands for the state of a stopped container's files at a path, before the archive was read. They are unchanged as
+// long as the stamp is. It is missing if the host cannot tell that.
+const HeaderFilesStamp = "Ddocker-Files-Stamp"
+
 // MaxKnownFiles bounds the body of that request, in bytes.
 const MaxKnownFiles = 64 << 20
 

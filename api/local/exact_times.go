@@ -23,6 +23,10 @@ import (
 type exactTimes struct {
 	asked string
 	dirs  map[string]string // the host's directories, by where the container has them
+
+	// Archives list a directory's files together, so the last one stays open.
+	lastDir string
+	last    *os.Root // nil if it is out of reach
 }
 
 type exactTimesKey struct{}
@@ -39,11 +43,7 @@ func (l *Local) withExactTimes(r *http.Request, id string) *http.Request {
 		return r
 	}
 
-	find := l.Cfg.Engine.Directories
-	if l.Cfg.Archive != nil {
-		find = l.Cfg.Archive.Disks().Directories
-	}
-	own, _ := find(ctx, in.ID, nil)
+	own, _ := l.disks().Directories(ctx, in.ID, nil)
 
 	times := &exactTimes{asked: path.Join("/", query.Get("path")), dirs: map[string]string{"/": own.Layer}}
 	for _, m := range in.Mounts {
@@ -58,7 +58,28 @@ func (t *exactTimes) refine(inside string, seconds time.Time) time.Time {
 		return seconds
 	}
 
-	at, mount := path.Join(t.asked, inside), "/"
+	at := path.Join(t.asked, inside)
+	dir, name := path.Dir(at), path.Base(at)
+	if t.dirs[at] != "" {
+		dir, name = at, "."
+	}
+	if dir != t.lastDir {
+		t.close()
+		t.lastDir, t.last = dir, t.open(dir)
+	}
+	if t.last == nil {
+		return seconds
+	}
+	info, err := t.last.Lstat(name)
+	if err != nil || info.ModTime().Unix() != seconds.Unix() {
+		return seconds
+	}
+	return info.ModTime()
+}
+
+// open returns the host's directory for one of the container, or nil.
+func (t *exactTimes) open(at string) *os.Root {
+	mount := "/"
 	for target := range t.dirs {
 		if len(target) > len(mount) && request.BelowAny(at, []string{target}) {
 			mount = target
@@ -68,12 +89,17 @@ func (t *exactTimes) refine(inside string, seconds time.Time) time.Time {
 	// The container's links must not lead the agent to other files of the host.
 	root, err := os.OpenRoot(t.dirs[mount])
 	if err != nil {
-		return seconds
+		return nil
 	}
 	defer root.Close()
-	info, err := root.Lstat(filepath.Join(".", strings.TrimPrefix(at, mount)))
-	if err != nil || info.ModTime().Unix() != seconds.Unix() {
-		return seconds
+	dir, _ := root.OpenRoot(filepath.Join(".", strings.TrimPrefix(at, mount))) // nil after an error
+	return dir
+}
+
+// close ends a series of calls of refine. The receiver may be nil.
+func (t *exactTimes) close() {
+	if t != nil && t.last != nil {
+		t.last.Close()
+		t.lastDir, t.last = "", nil
 	}
-	return info.ModTime()
 }

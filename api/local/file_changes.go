@@ -31,6 +31,14 @@ var fileChangesPath = regexp.MustCompile(`^` + strings.Replace(protocol.PathFile
 // sendFileChanges serves [protocol.PathFileChanges].
 func (l *Local) sendFileChanges(w http.ResponseWriter, r *http.Request, container string) {
 	query := r.URL.Query()
+	l.addStamp(w, r, container)
+	if query.Get(protocol.QueryStamp) == protocol.OnlyStamp {
+		if _, err := l.admitCopy(r, container); err != nil {
+			wire.FailWith(w, err)
+		}
+		return
+	}
+
 	s := newChangeWriter(w, query.Get(protocol.QueryMatch))
 	known, err := io.ReadAll(http.MaxBytesReader(w, r.Body, protocol.MaxKnownFiles))
 	if err := cmp.Or(err, json.Unmarshal(known, &s.known)); err != nil || s.known == nil {

@@ -277,6 +277,7 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case fileChangesPath.MatchString(path):
 		l.sendFileChanges(w, r, fileChangesPath.FindStringSubmatch(path)[1])
 	case archivePath.MatchString(path):
+		l.addStamp(w, r, container)
 		r = l.withExactTimes(r, container)
 		if err := l.copyFiles(w, r, container, func(w http.ResponseWriter) { l.pass(w, r, version, path) }); err != nil {
 			wire.FailWith(w, err)

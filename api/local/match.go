@@ -30,6 +30,7 @@ func editArchive(r *http.Response) {
 	matching, to := io.Pipe()
 	go func() { // it ends with the request at the latest
 		defer whole.Close()
+		defer times.close()
 		buffered := bufio.NewWriterSize(to, 64<<10)
 		to.CloseWithError(cmp.Or(copyMatching(tar.NewWriter(buffered), whole, pattern, times), buffered.Flush()))
 	}()

@@ -2,6 +2,7 @@ package code
 
 import (
 	"io/fs"
+	"os"
 	"slices"
 	"time"
 )
@@ -58,4 +59,16 @@ func findQuietTime(now time.Time, stamps map[string]stamp) int64 {
 		quiet = recent[len(recent)-suspectFiles]
 	}
 	return min(quiet, now.Add(-clockTick).UnixNano())
+}
+
+// ChangeTime returns when anything about a file last changed, in nanoseconds since 1970. See [ShowsChanges].
+func ChangeTime(info fs.FileInfo) int64 {
+	_, _, changed := readInode(info)
+	return changed
+}
+
+// ShowsChanges reports whether [ChangeTime] can be relied on in a directory.
+func ShowsChanges(dir string) bool {
+	info, err := os.Stat(dir)
+	return err == nil && ChangeTime(info)%int64(time.Second) != 0 && isOnLocalDisk(dir)
 }

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"ddocker/cli/clitest"
+	"ddocker/cli/code"
 	"ddocker/protocol"
 	"ddocker/test/require"
 )
@@ -29,6 +30,9 @@ type changingCluster struct {
 	files map[string]string
 	time  time.Time // of all files
 	sent  int       // bytes of content
+	// hasStamps lets the host tell whether its files have changed. Archives counts its other answers.
+	hasStamps bool
+	archives  int
 }
 
 func newChangingCluster(t *testing.T) *changingCluster {
@@ -62,6 +66,14 @@ func (g *changingCluster) change(do func()) {
 
 // serve answers with the whole archive, or with the changes if the client knows files.
 func (g *changingCluster) serve(w http.ResponseWriter, r *http.Request, known map[string]protocol.KnownFile) {
+	if g.hasStamps && r.FormValue(protocol.QueryStamp) != "" {
+		w.Header().Set(protocol.HeaderFilesStamp, fmt.Sprint(g.files, g.time))
+	}
+	if r.FormValue(protocol.QueryStamp) == protocol.OnlyStamp {
+		return
+	}
+	g.archives++
+
 	asked, top := path.Base(r.FormValue("path")), ""
 	stat := map[string]any{"name": asked}
 	switch {
@@ -127,6 +139,36 @@ func (g *changingCluster) fetch(t *testing.T, from, dir string) (result string, 
 	}
 	g.change(func() { sent = g.sent })
 	return result, sent
+}
+
+func TestARepeatedFetchAsksForNoArchiveUntilEitherSideChanges(t *testing.T) {
+	g, dir := newChangingCluster(t), t.TempDir()
+	g.hasStamps = true
+	local := filepath.Join(dir, "fit", "w")
+	g.fetch(t, "out/w", dir)
+	for what, change := range map[string]func(){
+		"changed there": func() { g.files["w"] += "1" },
+		"edited here, with its size and time": func() {
+			require.NoError(t, os.WriteFile(local, []byte(strings.ToUpper(g.files["w"])), 0o666))
+			require.NoError(t, os.Chtimes(local, g.time, g.time))
+		},
+		"protected here": func() { require.NoError(t, os.Chmod(local, 0o400)) },
+		"deleted here":   func() { require.NoError(t, os.RemoveAll(filepath.Dir(local))) },
+	} {
+		g.change(change)
+		want, _ := g.fetch(t, "out/w", t.TempDir())
+		if got, _ := g.fetch(t, "out/w", dir); got != want {
+			t.Errorf("%s: there is\n%swant\n%s", what, got, want)
+		}
+
+		g.change(func() { g.archives = 0 })
+		got, _ := g.fetch(t, "out/w", dir)
+		g.change(func() {
+			if got != want || (g.archives == 0) != code.ShowsChanges(dir) {
+				t.Errorf("%s: the next fetch takes %d requests, and leaves\n%s", what, g.archives, got)
+			}
+		})
+	}
 }
 
 func TestARepeatedFetchCopiesOnlyChangesAndEndsLikeAFirstOne(t *testing.T) {

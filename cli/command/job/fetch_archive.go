@@ -27,6 +27,7 @@ type archiveRequest struct {
 	file string
 	// follows is --follow. IsLive asks for changes as long as the member runs.
 	follows, isLive bool
+	receipt         *batch.Receipt // nil if this fetch can have none
 }
 
 // planArchive reads what earlier fetches have brought of a path. That may take long.
@@ -34,26 +35,49 @@ func (f *fetcher) planArchive(ctx context.Context, m *fetchedMember, from string
 	r := archiveRequest{member: m.Ref(), from: from, pattern: s.Pattern, follows: f.follow, isLive: f.follow && m.State == protocol.JobRuns && s.As == ""}
 	local := path.Join(m.source.dir, s.As)
 	if r.isLive { // the path need not exist yet
-		r.known = batch.ListKnown(ctx, root, local, s.Pattern, protocol.MaxKnownFiles)
+		r.known = batch.ListKnown(ctx, root, local, s.Pattern, protocol.MaxKnownFiles, nil)
 		return r
 	}
 
+	r.receipt = batch.NewReceipt(root)
 	if _, err := root.Lstat(local); err != nil {
 		return r
 	}
 	switch is, err := statTarget(ctx, f.cluster, m.Ref(), from); {
 	case err != nil: // the request for all of it gets the same error, with its text
 	case is.Mode.IsDir():
-		r.known = batch.ListKnown(ctx, root, local, s.Pattern, protocol.MaxKnownFiles)
+		r.known = batch.ListKnown(ctx, root, local, s.Pattern, protocol.MaxKnownFiles, r.receipt)
 	case s.Pattern == "":
 		if s.As == "" {
 			local = path.Join(local, is.Name)
 		}
-		if has, err := batch.ReadKnown(root, local); err == nil {
+		if has, err := batch.ReadKnown(root, local, r.receipt); err == nil {
 			r.known, r.file = map[string]protocol.KnownFile{is.Name: has}, is.Name
 		}
 	}
 	return r
+}
+
+// askStamp returns the [protocol.HeaderFilesStamp] of a member's path, or "". After an error, the fetch meets it again.
+func askStamp(ctx context.Context, c *apiclient.Connection, member, at string) string {
+	ctx, cancel := context.WithTimeout(ctx, apiclient.ChangeTimeout)
+	defer cancel()
+	query := url.Values{"path": {at}, protocol.QueryStamp: {protocol.OnlyStamp}}
+	answer, err := c.Send(ctx, http.MethodPost, protocol.FillPath(protocol.PathFileChanges, member), query, nil)
+	if err != nil {
+		return ""
+	}
+	defer answer.Body.Close()
+	return answer.Header.Get(protocol.HeaderFilesStamp)
+}
+
+// newQuery begins the query for either archive.
+func (r archiveRequest) newQuery() url.Values {
+	query := url.Values{"path": {r.from}}
+	if r.receipt != nil {
+		query.Set(protocol.QueryStamp, "1")
+	}
+	return query
 }
 
 // statTarget describes a path of a container, or its target if it is a link.
@@ -74,13 +98,16 @@ func (r archiveRequest) open(ctx context.Context, c *apiclient.Connection) (*htt
 	}
 
 	known, _ := json.Marshal(r.known) // cannot fail: it has names and numbers
-	query := url.Values{"path": {r.from}, protocol.QueryMatch: {r.pattern}, "follow": {strconv.FormatBool(r.isLive)}}
+	query := r.newQuery()
+	query.Set(protocol.QueryMatch, r.pattern)
+	query.Set("follow", strconv.FormatBool(r.isLive))
 	return c.Send(ctx, http.MethodPost, protocol.FillPath(protocol.PathFileChanges, r.member), query, known)
 }
 
 // openWhole returns the archive of the path, or of its target if it is a link. With a pattern, the path must be a directory.
 func (r archiveRequest) openWhole(ctx context.Context, c *apiclient.Connection) (*http.Response, error) {
-	query := url.Values{"path": {r.from}, protocol.QueryExactTimes: {"1"}}
+	query := r.newQuery()
+	query.Set(protocol.QueryExactTimes, "1")
 	if r.pattern != "" {
 		query.Set("path", strings.TrimSuffix(r.from, "/")+"/") // the slash follows a link
 		query.Set(protocol.QueryMatch, r.pattern)

@@ -88,12 +88,17 @@ func (f *fetcher) fetchPath(ctx context.Context, m *fetchedMember, root *os.Root
 
 // unpack copies a path of a member into its source's directory in root, which it makes.
 func (f *fetcher) unpack(ctx context.Context, m *fetchedMember, from string, s batch.Selection, root *os.Root) (got batch.Unpacked, err error) {
+	list, asked := batch.ReadFetchList(root, m.source.dir), fmt.Sprintf("%q %q %q", from, s.Pattern, s.As)
+	if last := list.Receipts[asked]; last != nil && askStamp(ctx, f.cluster, m.Ref(), from) == last.Stamp && last.Holds(root, m.source.dir) {
+		return last.Got, nil
+	}
+	delete(list.Receipts, asked)
+
 	request := f.planArchive(ctx, m, from, s, root)
-	list := batch.ReadFetchList(root, m.source.dir)
 	if m.Name == m.source.dir {
 		list.Run = protocol.NewRecord(m.job, &m.Member, nil)
 	}
-	s.Origin, s.File, s.ReplacesLinks, s.Written = from, request.file, true, list.Written
+	s.Origin, s.File, s.ReplacesLinks, s.Written, s.Receipt = from, request.file, true, list.Written, request.receipt
 	s.Tell = func(sentence string) { fmt.Fprintln(f.a.Stderr, sentence) }
 
 	err = apiclient.Transfer(ctx, func(ctx context.Context, watch func(io.Reader) io.Reader) error {
@@ -115,8 +120,13 @@ func (f *fetcher) unpack(ctx context.Context, m *fetchedMember, from string, s b
 		defer dir.Close()
 		got, err = batch.Unpack(watch(answer.Body), dir, f.a.System, s)
 
+		gap, stamp := answer.Header.Get(protocol.HeaderIncomplete), answer.Header.Get(protocol.HeaderFilesStamp)
+		if isWhole := err == nil && gap == "" && len(got.Skipped) == 0; isWhole && stamp != "" && s.Receipt != nil {
+			s.Receipt.Stamp, s.Receipt.Got, list.Receipts[asked] = stamp, got, s.Receipt
+		}
+
 		// An incomplete archive may break off on purpose, for the clients that read no header.
-		if gap := answer.Header.Get(protocol.HeaderIncomplete); gap != "" && (err == nil || errors.Is(err, io.ErrUnexpectedEOF)) {
+		if gap != "" && (err == nil || errors.Is(err, io.ErrUnexpectedEOF)) {
 			m.gaps, err = append(m.gaps, gap), nil
 		}
 		return cmp.Or(err, list.Save(root, m.source.dir))

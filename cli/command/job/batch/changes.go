@@ -9,6 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,7 +22,7 @@ var errChangedHere = errors.New("the local file has changed meanwhile")
 
 // ListKnown returns the regular files below a directory that match a pattern, for [protocol.PathFileChanges]. Their JSON has at
 // most limit bytes. The smallest files are left out for that, and so are those that cannot be read: they are fetched again.
-func ListKnown(ctx context.Context, root *os.Root, dir, pattern string, limit int) map[string]protocol.KnownFile {
+func ListKnown(ctx context.Context, root *os.Root, dir, pattern string, limit int, r *Receipt) map[string]protocol.KnownFile {
 	type file struct {
 		name string
 		size int64
@@ -41,7 +42,7 @@ func ListKnown(ctx context.Context, root *os.Root, dir, pattern string, limit in
 
 	known := map[string]protocol.KnownFile{}
 	for _, f := range files {
-		is, err := ReadKnown(root, dir+"/"+f.name)
+		is, err := ReadKnown(root, dir+"/"+f.name, r)
 		if err != nil {
 			continue
 		}
@@ -55,8 +56,9 @@ func ListKnown(ctx context.Context, root *os.Root, dir, pattern string, limit in
 	return known
 }
 
-// ReadKnown describes one regular file for [protocol.PathFileChanges].
-func ReadKnown(root *os.Root, name string) (known protocol.KnownFile, err error) {
+// ReadKnown describes one regular file for [protocol.PathFileChanges]. Its name begins with the directory of a member. The receipt
+// gets the file too, because the archive may not mention it.
+func ReadKnown(root *os.Root, name string, r *Receipt) (known protocol.KnownFile, err error) {
 	info, err := root.Lstat(name)
 	if err != nil || !info.Mode().IsRegular() || isBelowLink(root, name) { // a directory may replace that link
 		return known, cmp.Or(err, errChangedHere)
@@ -66,6 +68,8 @@ func ReadKnown(root *os.Root, name string) (known protocol.KnownFile, err error)
 		return known, err
 	}
 	defer file.Close()
+	_, below, _ := strings.Cut(name, "/")
+	r.note(below, info)
 
 	sum := protocol.NewFileSum()
 	size, err := io.Copy(sum, file)
@@ -88,7 +92,11 @@ func (u *unpacker) appendTail(name string, h *tar.Header, tail io.Reader) error 
 
 	// The file's other names may be no hard links in the container any more, or be the user's own.
 	if platform.HasHardLinks(u.dir, name) {
-		return replace(u.dir, name, func(temporary string) error { return u.copyFile(name, temporary, h, tail) })
+		dir, err := u.cursor.enter(filepath.Dir(name))
+		if err != nil {
+			return err
+		}
+		return replace(dir, filepath.Base(name), func(temporary string) error { return u.copyFile(name, dir, temporary, h, tail) })
 	}
 
 	if is.Mode().Perm() != mode {
@@ -111,9 +119,8 @@ func (u *unpacker) probeMode(name string, asked fs.FileMode) fs.FileMode {
 	}
 
 	probe, mode := temporaryFor(name), asked
-	_ = u.dir.Remove(probe) // an interrupted fetch may have left it
 	defer func() { _ = u.dir.Remove(probe) }()
-	if writeFile(u.dir, probe, asked, func(io.Writer) error { return nil }) == nil {
+	if writeFile(u.dir, probe, asked, func(*os.File) error { return nil }) == nil {
 		if info, err := u.dir.Lstat(probe); err == nil {
 			mode = info.Mode().Perm()
 		}

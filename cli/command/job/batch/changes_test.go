@@ -59,14 +59,14 @@ func TestListKnownKeepsTheLargestFilesWithinItsLimit(t *testing.T) {
 	for i := range 9 {
 		require.NoError(t, root.WriteFile(fmt.Sprint("m/", i), []byte(strings.Repeat("x", i)), 0o666))
 	}
-	known := ListKnown(t.Context(), root, "m", "", 200)
+	known := ListKnown(t.Context(), root, "m", "", 200, nil)
 	if text, _ := json.Marshal(known); len(text) > 200 || !slices.Equal(slices.Sorted(maps.Keys(known)), []string{"7", "8"}) {
 		t.Errorf("the list is %s", text)
 	}
 
 	// The next fetch replaces the link by a directory, which then lacks these files.
 	require.NoError(t, root.Symlink("m", "last"))
-	if known := ListKnown(t.Context(), root, "last", "", 200); len(known) > 0 {
+	if known := ListKnown(t.Context(), root, "last", "", 200, nil); len(known) > 0 {
 		t.Errorf("behind a link it knows %v", known)
 	}
 }

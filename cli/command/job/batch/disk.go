@@ -3,14 +3,15 @@ package batch
 import (
 	"archive/tar"
 	"crypto/sha256"
+	"encoding/hex"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"ddocker/protocol"
 )
@@ -18,6 +19,11 @@ import (
 func isRegular(dir *os.Root, name string) bool {
 	info, err := dir.Lstat(name)
 	return err == nil && info.Mode().IsRegular()
+}
+
+func isDirectory(dir *os.Root, name string) bool {
+	info, err := dir.Lstat(name)
+	return err == nil && info.IsDir()
 }
 
 // pointsInside reports whether the target of a link names a place in the directory, by this system's rules for paths.
@@ -52,62 +58,87 @@ func unlinkDirs(dir *os.Root, name string) error {
 	return nil
 }
 
-// replace gives the name to what create makes, so that a transfer that breaks off leaves the old file whole.
+// replace gives a name in dir itself to what create makes, so that a transfer that breaks off leaves the old file whole. A
+// killed fetch may have left a file under the temporary name.
 func replace(dir *os.Root, name string, create func(temporary string) error) error {
-	if err := dir.MkdirAll(filepath.Dir(name), 0o777); err != nil {
-		return err
-	}
-	if info, err := dir.Lstat(name); err == nil && info.IsDir() {
-		if err := dir.Remove(name); err != nil { // its files may exist nowhere else by now
-			return errors.New("a directory with files has that name on this machine: move it away, and fetch again")
-		}
-	}
-
 	temporary := temporaryFor(name)
-	if err := dir.Remove(temporary); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
 	err := create(temporary)
 	if err == nil {
-		err = dir.Rename(temporary, name)
+		err = renameOver(dir, temporary, name)
 	}
-	_ = dir.Remove(temporary) // a rename leaves it if both names are hard links of one file
+	if err != nil {
+		_ = dir.Remove(temporary) // it may not exist
+	}
 	return err
+}
+
+// renameOver is a rename that also replaces an empty directory.
+func renameOver(dir *os.Root, from, to string) error {
+	err := dir.Rename(from, to)
+	if err == nil || !isDirectory(dir, to) {
+		return err
+	}
+	if err := dir.Remove(to); err != nil { // its files may exist nowhere else by now
+		return errors.New("a directory with files has that name on this machine: move it away, and fetch again")
+	}
+	return dir.Rename(from, to)
 }
 
 // temporaryFor returns a name beside another one. It differs for each, because members are fetched side by side.
 func temporaryFor(name string) string {
-	return filepath.Join(filepath.Dir(name), fmt.Sprintf(".ddocker-fetch-%.4x", sha256.Sum256([]byte(name))))
+	sum := sha256.Sum256([]byte(name))
+	return filepath.Join(filepath.Dir(name), ".ddocker-fetch-"+hex.EncodeToString(sum[:4]))
+}
+
+// overLeftover makes something under a temporary name. It tries again if that is taken.
+func overLeftover(dir *os.Root, temporary string, create func() error) error {
+	err := create()
+	if errors.Is(err, fs.ErrExist) && dir.Remove(temporary) == nil {
+		return create()
+	}
+	return err
 }
 
 func modeOf(h *tar.Header) fs.FileMode { return h.FileInfo().Mode().Perm() | protocol.OwnerMode }
 
-func unpackFile(dir *os.Root, name string, h *tar.Header, content io.Reader) error {
-	file, err := dir.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, modeOf(h))
+func (u *unpacker) unpackFile(dir *os.Root, name string, h *tar.Header, content io.Reader) error {
+	err := writeFile(dir, name, modeOf(h), func(file *os.File) error {
+		out := &holeWriter{file: file}
+		size, err := io.CopyBuffer(out, content, u.buffer)
+		if err == nil && out.endsWithHole {
+			return file.Truncate(size)
+		}
+		return err
+	})
 	if err != nil {
 		return err
 	}
-
-	size, err := io.Copy(holeWriter{file}, content)
-	if err == nil {
-		err = file.Truncate(size) // it may end with a hole
-	}
-	return errors.Join(err, file.Close(), dir.Chtimes(name, h.ModTime, h.ModTime))
+	return dir.Chtimes(name, h.ModTime, h.ModTime)
 }
 
 // holeWriter skips zeros in a new file, because an archive has a sparse file in full.
-type holeWriter struct{ file *os.File }
+type holeWriter struct {
+	file         *os.File
+	endsWithHole bool
+}
 
-func (w holeWriter) Write(p []byte) (int, error) {
-	if slices.ContainsFunc(p, func(b byte) bool { return b != 0 }) {
+func (w *holeWriter) Write(p []byte) (int, error) {
+	w.endsWithHole = !slices.ContainsFunc(p, func(b byte) bool { return b != 0 })
+	if !w.endsWithHole {
 		return w.file.Write(p)
 	}
 	_, err := w.file.Seek(int64(len(p)), io.SeekCurrent)
 	return len(p), err
 }
 
-func writeFile(dir *os.Root, name string, mode fs.FileMode, write func(io.Writer) error) error {
-	file, err := dir.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
+// writeFile makes a file under a temporary name.
+func writeFile(dir *os.Root, temporary string, mode fs.FileMode, write func(*os.File) error) error {
+	var file *os.File
+	err := overLeftover(dir, temporary, func() (err error) {
+		// O_NONBLOCK means nothing to a file, but spares package os four system calls.
+		file, err = dir.OpenFile(temporary, os.O_WRONLY|os.O_CREATE|os.O_EXCL|syscall.O_NONBLOCK, mode)
+		return err
+	})
 	if err != nil {
 		return err
 	}

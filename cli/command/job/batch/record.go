@@ -48,12 +48,17 @@ func (r Record) Save(dir *os.Root, copyLog func(io.Writer) error) (stem string, 
 	}
 	hash := sha256.New()
 	failed := replace(dir, stem+".log", func(temporary string) error {
-		return writeFile(dir, temporary, 0o666, func(file io.Writer) error { return copyLog(io.MultiWriter(file, hash)) })
+		return writeFile(dir, temporary, 0o666, func(file *os.File) error { return copyLog(io.MultiWriter(file, hash)) })
 	})
 	if failed == nil {
 		r.LogSHA256 = fmt.Sprintf("%x", hash.Sum(nil))
 	}
-	return stem, errors.Join(failed, replace(dir, stem+".json", func(temporary string) error { return dir.WriteFile(temporary, r.encode(), 0o666) }))
+	return stem, errors.Join(failed, replace(dir, stem+".json", func(temporary string) error {
+		return writeFile(dir, temporary, 0o666, func(file *os.File) error {
+			_, err := file.Write(r.encode())
+			return err
+		})
+	}))
 }
 
 // readRecord returns the record under a stem. IsOwn says that each of the two files is missing, or is as Save wrote it for the member.

@@ -2,6 +2,7 @@ package batch
 
 import (
 	"archive/tar"
+	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -33,6 +34,8 @@ type Selection struct {
 	ReplacesLinks bool
 	// Written is what earlier archives have put into the directory, and gets the files of this one. It may be nil.
 	Written Written
+	// Receipt gets all entries that are written. It may be nil.
+	Receipt *Receipt
 	// Tell gets a sentence for each file that has got another name, because it would have been lost. It may be nil.
 	Tell func(sentence string)
 }
@@ -68,6 +71,8 @@ type unpacker struct {
 	Selection
 	Unpacked
 	dir    *os.Root
+	cursor *cursor
+	buffer []byte
 	system platform.System
 	top    string // the archive's directory with a slash, or empty if it has none
 
@@ -82,7 +87,7 @@ type unpacker struct {
 // no special bits. Files and directories keep their times. The archive may be that of [protocol.PathFileChanges].
 func Unpack(archive io.Reader, dir *os.Root, system platform.System, s Selection) (Unpacked, error) {
 	u := newUnpacker(dir, system, s)
-	err := u.run(tar.NewReader(archive))
+	err := u.run(tar.NewReader(bufio.NewReaderSize(archive, 64<<10)))
 	return u.Unpacked, err
 }
 
@@ -90,13 +95,15 @@ func newUnpacker(dir *os.Root, system platform.System, s Selection) *unpacker {
 	if s.Written == nil {
 		s.Written = Written{}
 	}
+	at := newCursor(dir)
 	return &unpacker{
-		Selection: s, dir: dir, system: system, spellings: spellings{disk: dir.FS(), isExact: map[string]bool{}},
+		Selection: s, dir: dir, cursor: at, buffer: make([]byte, 64<<10), system: system, spellings: spellings{disk: at, isExact: map[string]bool{}},
 		modes: map[fs.FileMode]fs.FileMode{}, dirTimes: map[string]time.Time{}, isListed: map[string]bool{},
 	}
 }
 
 func (u *unpacker) run(in *tar.Reader) error {
+	defer u.cursor.leave()
 	for isFirst := true; ; isFirst = false {
 		h, err := in.Next()
 		switch {
@@ -111,6 +118,7 @@ func (u *unpacker) run(in *tar.Reader) error {
 		case h.Typeflag == tar.TypeXGlobalHeader:
 			unchanged, _ := strconv.Atoi(h.PAXRecords[protocol.RecordUnchanged])
 			u.Matches += unchanged
+			u.cursor.leave() // until the next changes come, the user may move or delete the directory
 		case protocol.MatchPath(u.Pattern, u.relative(h.Name)):
 			u.Matches++
 			if err := u.take(h, in); err != nil {
@@ -167,11 +175,11 @@ func (u *unpacker) write(h *tar.Header, content io.Reader, base, below string) e
 		return errSkipped
 	}
 	local := filepath.FromSlash(name)
-	if u.ReplacesLinks {
-		needed := filepath.Dir(local)
-		if h.Typeflag == tar.TypeDir {
-			needed = local
-		}
+	needed := filepath.Dir(local)
+	if h.Typeflag == tar.TypeDir {
+		needed = local
+	}
+	if u.ReplacesLinks && needed != u.cursor.name {
 		if err := unlinkDirs(u.dir, needed); err != nil {
 			return err
 		}
@@ -186,7 +194,8 @@ func (u *unpacker) write(h *tar.Header, content io.Reader, base, below string) e
 		return errSkipped
 	case e.Kind == filestream.Directory:
 		u.dirTimes[name] = h.ModTime
-		return u.dir.MkdirAll(local, 0o777)
+		_, err := u.cursor.make(local)
+		return err
 	case e.Kind == filestream.Link:
 		return u.writeLink(local, e)
 	case h.Typeflag == tar.TypeLink:
@@ -194,7 +203,7 @@ func (u *unpacker) write(h *tar.Header, content io.Reader, base, below string) e
 	case h.PAXRecords[protocol.RecordOffset] != "":
 		return u.appendTail(local, h, content)
 	}
-	return u.replace(local, func(temporary string) error { return unpackFile(u.dir, temporary, h, content) })
+	return u.replace(local, func(dir *os.Root, temporary string) error { return u.unpackFile(dir, temporary, h, content) })
 }
 
 func kindOf(h *tar.Header) filestream.Kind {
@@ -223,7 +232,10 @@ func (u *unpacker) writeLink(local string, e filestream.Entry) error {
 	case isMisread, isBelowLink(u.dir, local):
 		return errSkipped
 	}
-	return u.replace(local, func(temporary string) error { return u.dir.Symlink(e.Target, temporary) })
+	return u.replace(local, func(dir *os.Root, temporary string) error {
+		// Windows must see whether the target is a directory, which may be above dir.
+		return overLeftover(dir, temporary, func() error { return u.dir.Symlink(e.Target, filepath.Join(filepath.Dir(local), temporary)) })
+	})
 }
 
 func (u *unpacker) writeHardLink(local string, h *tar.Header) error {
@@ -236,31 +248,43 @@ func (u *unpacker) writeHardLink(local string, h *tar.Header) error {
 		return errSkipped
 	}
 
-	return u.replace(local, func(temporary string) error {
-		if u.dir.Link(first, temporary) == nil {
+	if u.isSameFile(first, local) { // a rename would do nothing, and leave the temporary name
+		u.noteStamp(local)
+		return nil
+	}
+	return u.replace(local, func(dir *os.Root, temporary string) error {
+		if overLeftover(dir, temporary, func() error { return u.dir.Link(first, filepath.Join(filepath.Dir(local), temporary)) }) == nil {
 			return nil
 		}
-		return u.copyFile(first, temporary, h, strings.NewReader("")) // exFAT has no hard links
+		return u.copyFile(first, dir, temporary, h, strings.NewReader("")) // exFAT has no hard links
 	})
 }
 
-// copyFile makes a file with the content of another and a tail, and with the mode and time of an entry.
-func (u *unpacker) copyFile(from, to string, h *tar.Header, tail io.Reader) error {
+func (u *unpacker) isSameFile(a, b string) bool {
+	one, errOne := u.dir.Lstat(a)
+	other, errOther := u.dir.Lstat(b)
+	return errOne == nil && errOther == nil && os.SameFile(one, other)
+}
+
+// copyFile makes a file in dir with the content of another and a tail, and with the mode and time of an entry.
+func (u *unpacker) copyFile(from string, dir *os.Root, to string, h *tar.Header, tail io.Reader) error {
 	start, err := u.dir.Open(from)
 	if err != nil {
 		return err
 	}
 	defer start.Close()
-	return unpackFile(u.dir, to, h, io.MultiReader(start, tail))
+	return u.unpackFile(dir, to, h, io.MultiReader(start, tail))
 }
 
 // finish does what must wait until the directories have all their entries.
 func (u *unpacker) finish() {
 	for _, name := range slices.Sorted(maps.Keys(u.dirTimes)) {
 		local := filepath.FromSlash(name)
-		if info, err := u.dir.Lstat(local); err != nil || !info.IsDir() {
+		info, err := u.dir.Lstat(local)
+		if err != nil || !info.IsDir() {
 			continue
 		}
+		u.Receipt.note(name, info)
 		if at := u.dirTimes[name]; at.Unix() > 0 { // an archive of changes may not know the time of its directory
 			_ = u.dir.Chtimes(local, at, at) // fails for another user's directory, such as /tmp
 		}

@@ -238,3 +238,30 @@ func TestUnpackReplacesOnlyWhatItHasWritten(t *testing.T) {
 		t.Errorf("there is %s", got)
 	}
 }
+
+func TestUnpackWritesOverWhatAKilledOneHasLeft(t *testing.T) {
+	root, list := target(t)
+	for _, name := range []string{"file", "hard", "link"} {
+		require.NoError(t, root.WriteFile(temporaryFor(name), []byte("a part"), 0o444))
+	}
+	for range 2 {
+		got, err := Unpack(bytes.NewReader(pack("out/", "out/file=1", "out/hard=>out/file", "out/link->file")), root, platform.Linux, Selection{})
+		if err != nil || len(got.Skipped) > 0 || strings.Contains(list(), ".ddocker-fetch") || !strings.Contains(list(), "in/hard=1") {
+			t.Errorf("%+v, %v; there is %s", got, err, list())
+		}
+	}
+}
+
+func TestFilesOfOneDirectoryShareItsHandle(t *testing.T) {
+	root, _ := target(t)
+	at := newCursor(root)
+	defer at.leave()
+	first, err := at.make("a")
+	require.NoError(t, err)
+	if again, err := at.make("a"); again != first || err != nil {
+		t.Errorf("the directory is opened again: %v", err)
+	}
+	if _, err := at.make(".."); err == nil {
+		t.Error("the cursor has left its tree")
+	}
+}

@@ -30,18 +30,24 @@ func (u *unpacker) stampOf(info fs.FileInfo) stamp {
 }
 
 func (u *unpacker) noteStamp(name string) {
-	if info, err := u.dir.Lstat(name); err == nil {
-		u.Written[filepath.ToSlash(name)] = u.stampOf(info)
+	name = filepath.ToSlash(name)
+	if info, err := u.cursor.Lstat(name); err == nil {
+		u.Written[name] = u.stampOf(info)
+		u.Receipt.note(name, info)
 	}
 }
 
-// replace is the function of that name, but loses no file of the user's.
-func (u *unpacker) replace(name string, create func(temporary string) error) error {
-	err := replace(u.dir, name, func(temporary string) error {
-		if err := create(temporary); err != nil {
+// replace is the function of that name for any path, but loses no file of the user's. Create gets the path's directory.
+func (u *unpacker) replace(name string, create func(dir *os.Root, temporary string) error) error {
+	dir, err := u.cursor.make(filepath.Dir(name))
+	if err != nil {
+		return err
+	}
+	err = replace(dir, filepath.Base(name), func(temporary string) error {
+		if err := create(dir, temporary); err != nil {
 			return err
 		}
-		return u.keepOwn(name, temporary)
+		return u.keepOwn(dir, name, temporary)
 	})
 	if err == nil {
 		u.noteStamp(name)
@@ -49,24 +55,25 @@ func (u *unpacker) replace(name string, create func(temporary string) error) err
 	return err
 }
 
-// keepOwn renames a file that would be lost if a new one took its name.
-func (u *unpacker) keepOwn(name, newer string) error {
-	info, err := u.dir.Lstat(name)
+// keepOwn renames a file that would be lost if a new one took its name. Dir has both.
+func (u *unpacker) keepOwn(dir *os.Root, name, newer string) error {
+	base := filepath.Base(name)
+	info, err := dir.Lstat(base)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case err != nil:
 		return err
-	case u.Written[filepath.ToSlash(name)] == u.stampOf(info), haveSameContent(u.dir, name, newer):
+	case info.IsDir(), u.Written[filepath.ToSlash(name)] == u.stampOf(info), haveSameContent(dir, base, newer):
 		return nil
 	}
 
-	kept := findFreeName(u.dir, name)
-	if err := u.dir.Rename(name, kept); err != nil {
+	kept := findFreeName(dir, base)
+	if err := dir.Rename(base, kept); err != nil {
 		return err
 	}
 	if u.Tell != nil {
-		u.Tell(fmt.Sprintf("Kept the earlier %q as %q, because it has other content.", filepath.Join(u.dir.Name(), name), filepath.Base(kept)))
+		u.Tell(fmt.Sprintf("Kept the earlier %q as %q, because it has other content.", filepath.Join(u.dir.Name(), name), kept))
 	}
 	return nil
 }
@@ -103,14 +110,16 @@ func sumContent(dir *os.Root, name string) []byte {
 	return sum
 }
 
-// listSuffix ends the name of .MEMBER.fetched, which has two JSON values: the run whose files are in the directory MEMBER, and
-// their [Written]. Unlike MEMBER.json, it is there before the first file is.
+// listSuffix ends the name of .MEMBER.fetched, which has three JSON values: the run whose files are in the directory MEMBER,
+// their [Written], and the receipts. Unlike MEMBER.json, it is there before the first file is.
 const listSuffix = ".fetched"
 
 // FetchList is the content of .MEMBER.fetched.
 type FetchList struct {
 	Run     protocol.Record
 	Written Written
+	// Receipts are by what their fetches have asked for.
+	Receipts map[string]*Receipt
 }
 
 // ReadFetchList returns what can be read of a member's list.
@@ -118,10 +127,13 @@ func ReadFetchList(dir *os.Root, member string) FetchList {
 	var l FetchList
 	isMissingOr(dir, "."+member+listSuffix, func(file io.Reader) bool {
 		values := json.NewDecoder(file)
-		return values.Decode(&l.Run) == nil && values.Decode(&l.Written) == nil
+		return values.Decode(&l.Run) == nil && values.Decode(&l.Written) == nil && values.Decode(&l.Receipts) == nil
 	})
 	if l.Written == nil {
 		l.Written = Written{}
+	}
+	if l.Receipts == nil {
+		l.Receipts = map[string]*Receipt{}
 	}
 	return l
 }
@@ -129,9 +141,9 @@ func ReadFetchList(dir *os.Root, member string) FetchList {
 // Save writes the list of a member.
 func (l FetchList) Save(dir *os.Root, member string) error {
 	return replace(dir, "."+member+listSuffix, func(temporary string) error {
-		return writeFile(dir, temporary, 0o666, func(file io.Writer) error {
+		return writeFile(dir, temporary, 0o666, func(file *os.File) error {
 			values := json.NewEncoder(file)
-			return errors.Join(values.Encode(l.Run), values.Encode(l.Written))
+			return errors.Join(values.Encode(l.Run), values.Encode(l.Written), values.Encode(l.Receipts))
 		})
 	})
 }
