@@ -32,6 +32,7 @@ type bench struct {
 	before    string // the earlier commit, for the rows that compare with one
 	beforeBin string // its program, in the directory of its source; see [bench.buildBefore]
 	prebuilt  string // the program to measure, if the bench does not build it
+	loopBin   string // the program of [beforeLoop], if the bench does not build it
 	aging     agedOptions
 	imaging   imageOptions
 	want      []string
@@ -51,7 +52,7 @@ func main() {
 	b := bench{out: os.Stdout}
 	var rows string
 	flag.IntVar(&b.n, "n", 7, "take this many `samples` of each side, fewer of long jobs: at least 7, or 1 to see only that the rows work")
-	flag.StringVar(&rows, "rows", "", "measure only `these`: "+strings.Join(everything, ",")+"; "+groupAged+" is all aged-* but "+rowAgedPs+" and "+rowAgedDisk+", and "+groupImage+" all image-*")
+	flag.StringVar(&rows, "rows", "", "measure only `these`: "+strings.Join(everything, ",")+"; "+groupAged+" is all aged-* but "+rowAgedPs+" and "+rowAgedDisk+", "+groupImage+" all image-*, and "+groupLoop+" all loop-*")
 	flag.IntVar(&b.hosts, "hosts", 100, "run this many `agents` for the row crowd")
 	flag.IntVar(&b.moveMB, "move-mb", 2000, "give the container of the row moves, and the volume of the row volume, this many `MB`; the disk needs seven times as much")
 	flag.IntVar(&b.peakMB, "peak-mb", 2000, "in the row volume, compare the memory for this many `MB` with that for a tenth; the disk needs twice as much")
@@ -60,6 +61,7 @@ func main() {
 	flag.IntVar(&b.roundKeep, "round-keep", 7, "keep this many `points` of each volume in the row round; each takes a round to make")
 	flag.StringVar(&b.before, "before", "f36cac6d", "compare the rows rest, config, scale and volume with this `commit`")
 	flag.StringVar(&b.prebuilt, "bin", "", "measure this `program` instead of building the working tree")
+	flag.StringVar(&b.loopBin, "loop-before", "", "compare the rows loop-* with this `program` instead of building commit "+beforeLoop)
 	b.aging.addFlags()
 	b.imaging.addFlags()
 	strict := flag.Bool("strict", false, "exit with an error if a target is missed")
@@ -67,11 +69,10 @@ func main() {
 	if b.want = everything; rows != "" {
 		b.want = strings.Split(rows, ",")
 	}
-	if i := slices.Index(b.want, groupAged); i >= 0 {
-		b.want = slices.Replace(b.want, i, i+1, agedGroup...)
-	}
-	if i := slices.Index(b.want, groupImage); i >= 0 {
-		b.want = slices.Replace(b.want, i, i+1, imageGroup...)
+	for group, its := range map[string][]string{groupAged: agedGroup, groupImage: imageGroup, groupLoop: loopGroup} {
+		if i := slices.Index(b.want, group); i >= 0 {
+			b.want = slices.Replace(b.want, i, i+1, its...)
+		}
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := b.run(ctx)
@@ -143,6 +144,11 @@ const (
 	rowWeek     = "week"
 	rowTurns    = "turns"
 
+	groupLoop      = "loop"
+	rowLoopFiles   = "loop-files"
+	rowLoopSubmit  = "loop-submit"
+	rowLoopMembers = "loop-members"
+
 	groupImage       = "image"
 	rowImageCommit   = "image-commit"
 	rowImageSave     = "image-save"
@@ -169,12 +175,13 @@ const (
 var (
 	agedGroup  = []string{rowAgedRest, rowAgedSubmit, rowAgedRun, rowAgedGap, rowAgedOldest, rowAgedGPUs, rowAgedBuild, rowAgedRestart, rowAgedImages}
 	imageGroup = []string{rowImageCommit, rowImageSave, rowImageRun, rowImageOverlay2, rowImageRegistry, rowImageGzip, rowImageUpdate}
+	loopGroup  = []string{rowLoopFiles, rowLoopSubmit, rowLoopMembers}
 	onAged     = slices.Concat(agedGroup, []string{rowAgedPs})
 	onThree    = []string{rowIdle, rowRest, rowCreate, rowStop, rowMany, rowDoctor, rowList, rowBurst, rowUp, rowHop, rowFlow, rowRelay, rowLink, rowWayIn, rowConfig, rowSpread}
 	onLives    = []string{rowJoin, rowCut, rowRotate, rowLeave}
 	everything = slices.Concat([]string{rowSwarm}, onThree, []string{rowFan}, onLives,
 		[]string{rowScrape, rowSubmit, rowPackages, rowEdit, rowJobs, rowMoves, rowVolume, rowPoints, rowRound, rowData, rowDataFan, rowGrowth, rowFailover, rowDisk},
-		imageGroup, onAged, []string{rowAgedDisk},
+		loopGroup, imageGroup, onAged, []string{rowAgedDisk},
 		[]string{rowCrowd, rowPlace, rowStart, rowPick, rowScale, rowSpans, rowPage, rowGPU, rowGPUPs, rowQueue, rowEnded, rowHistory, rowWeek, rowTurns})
 )
 
@@ -293,6 +300,7 @@ func (b *bench) onLab(ctx context.Context) (err error) {
 		{onLives, members, b.onLives},
 		alone(rowScrape, 1, b.scrape),
 		{[]string{rowSubmit, rowPackages, rowEdit, rowJobs}, 3, b.onDesk},
+		{loopGroup, 2, b.onLoop},
 		alone(rowMoves, 5, b.migrations),
 		alone(rowVolume, 3, b.volumes),
 		alone(rowPoints, 3, b.points),
