@@ -92,7 +92,7 @@ func (u *unpacker) appendTail(name string, h *tar.Header, tail io.Reader) error 
 
 	// The file's other names may be no hard links in the container any more, or be the user's own.
 	if platform.HasHardLinks(u.dir, name) {
-		dir, err := u.cursor.enter(filepath.Dir(name))
+		dir, err := u.enter(filepath.Dir(name))
 		if err != nil {
 			return err
 		}

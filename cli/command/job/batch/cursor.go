@@ -4,53 +4,73 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 )
 
-// cursor keeps one directory of a tree open. [os.Root] walks each path from the top, which costs more than writing a small file.
-// As a file system, it is the whole tree.
+// cursor keeps one directory of a tree open, with those above it. [os.Root] walks each path from the top, which costs more than
+// writing a small file. As a file system, it is the whole tree.
 type cursor struct {
 	fs.ReadLinkFS
-	top  *os.Root
-	name string // of dir; empty if none is open
-	dir  *os.Root
+	open []openDir // the top first
 }
 
-func newCursor(top *os.Root) *cursor { return &cursor{ReadLinkFS: top.FS().(fs.ReadLinkFS), top: top} }
-
-// enter returns a directory, which stays open until another one is entered.
-func (c *cursor) enter(name string) (*os.Root, error) {
-	if name == c.name {
-		return c.dir, nil
-	}
-	c.leave()
-	dir, err := c.top.OpenRoot(name)
-	if err == nil {
-		c.name, c.dir = name, dir
-	}
-	return dir, err
+type openDir struct {
+	*os.Root
+	name string
 }
 
-// make is enter for a directory that may be missing.
-func (c *cursor) make(name string) (*os.Root, error) {
-	if name != c.name {
-		if err := c.top.MkdirAll(name, 0o777); err != nil {
+func newCursor(top *os.Root) *cursor {
+	return &cursor{top.FS().(fs.ReadLinkFS), []openDir{{top, "."}}}
+}
+
+// find returns the place of a directory among the open ones, or -1.
+func (c *cursor) find(name string) int {
+	return slices.IndexFunc(c.open, func(dir openDir) bool { return dir.name == name })
+}
+
+// enter returns a directory, which stays open until one beside or above it is entered. Its name must be clean. Prepare may be nil.
+// It is called for each directory on the way that is not open yet.
+func (c *cursor) enter(name string, prepare func(parent *os.Root, name string) error) (*os.Root, error) {
+	if at := c.find(name); at >= 0 {
+		c.closeFrom(at + 1)
+		return c.open[at].Root, nil
+	}
+	if !filepath.IsLocal(name) {
+		return nil, &fs.PathError{Op: "open", Path: name, Err: fs.ErrInvalid}
+	}
+	parent, err := c.enter(filepath.Dir(name), prepare)
+	if err == nil && prepare != nil {
+		err = prepare(parent, name)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	dir, err := parent.OpenRoot(filepath.Base(name))
+	if err != nil { // it may be a link to another part of the tree
+		if dir, err = c.open[0].OpenRoot(name); err != nil {
 			return nil, err
 		}
 	}
-	return c.enter(name)
+	c.open = append(c.open, openDir{dir, name})
+	return dir, nil
 }
 
-func (c *cursor) leave() {
-	if c.dir != nil {
-		c.dir.Close()
+// leave closes all but the top.
+func (c *cursor) leave() { c.closeFrom(1) }
+
+func (c *cursor) closeFrom(at int) {
+	for _, dir := range c.open[at:] {
+		dir.Close()
 	}
-	c.name, c.dir = "", nil
+	c.open = c.open[:at]
 }
 
 // Lstat implements [fs.ReadLinkFS].
 func (c *cursor) Lstat(name string) (fs.FileInfo, error) {
-	if name = filepath.FromSlash(name); filepath.Dir(name) == c.name {
-		return c.dir.Lstat(filepath.Base(name))
+	name = filepath.FromSlash(name)
+	if at := c.find(filepath.Dir(name)); at >= 0 {
+		return c.open[at].Lstat(filepath.Base(name))
 	}
-	return c.top.Lstat(name)
+	return c.open[0].Lstat(name)
 }

@@ -42,20 +42,24 @@ func isBelowLink(dir *os.Root, name string) bool {
 	return false
 }
 
-// unlinkDirs removes a link where a directory or one of its parents belongs, so that nothing is written into the link's
-// former target. A link that leads out of dir is the user's own, and stays.
-func unlinkDirs(dir *os.Root, name string) error {
-	if name == "." || !filepath.IsLocal(name) {
-		return nil
-	}
-	if err := unlinkDirs(dir, filepath.Dir(name)); err != nil {
+// enter returns a directory, which it makes if necessary.
+func (u *unpacker) enter(name string) (*os.Root, error) { return u.cursor.enter(name, u.makeDir) }
+
+// makeDir makes a directory in its parent. With ReplacesLinks it removes a link in its place, so that nothing is written into the
+// link's former target. A link that leads out of the tree is the user's own, and stays.
+func (u *unpacker) makeDir(parent *os.Root, name string) error {
+	base := filepath.Base(name)
+	err := parent.Mkdir(base, 0o777)
+	if !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-
-	if target, err := dir.Readlink(name); err == nil && pointsInside(name, target) {
-		return dir.Remove(name)
+	if target, err := parent.Readlink(base); err != nil || !u.ReplacesLinks || !pointsInside(name, target) {
+		return nil
 	}
-	return nil
+	if err := parent.Remove(base); err != nil {
+		return err
+	}
+	return parent.Mkdir(base, 0o777)
 }
 
 // replace gives a name in dir itself to what create makes, so that a transfer that breaks off leaves the old file whole. A

@@ -64,7 +64,7 @@ func (r *Receipt) Holds(root *os.Root, member string) bool {
 
 	for _, name := range slices.Sorted(maps.Keys(r.Entries)) {
 		whole := path.Join(member, name)
-		if _, err := at.enter(filepath.FromSlash(path.Dir(whole))); err != nil {
+		if _, err := at.enter(filepath.FromSlash(path.Dir(whole)), nil); err != nil {
 			return false
 		}
 		info, err := at.Lstat(whole)

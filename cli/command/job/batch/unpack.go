@@ -32,9 +32,10 @@ type Selection struct {
 	Origin string
 	// ReplacesLinks says that the links in the directory are from earlier archives, and may have become directories since.
 	ReplacesLinks bool
-	// Written is what earlier archives have put into the directory, and gets the files of this one. It may be nil.
+	// Written is what earlier archives have put into the directory, and gets the files of this one. It may be nil if the
+	// archive has each name only once.
 	Written Written
-	// Receipt gets all entries that are written. It may be nil.
+	// Receipt gets all entries that are written. It may be nil, and needs Written.
 	Receipt *Receipt
 	// Tell gets a sentence for each file that has got another name, because it would have been lost. It may be nil.
 	Tell func(sentence string)
@@ -92,9 +93,6 @@ func Unpack(archive io.Reader, dir *os.Root, system platform.System, s Selection
 }
 
 func newUnpacker(dir *os.Root, system platform.System, s Selection) *unpacker {
-	if s.Written == nil {
-		s.Written = Written{}
-	}
 	at := newCursor(dir)
 	return &unpacker{
 		Selection: s, dir: dir, cursor: at, buffer: make([]byte, 64<<10), system: system, spellings: spellings{disk: at, isExact: map[string]bool{}},
@@ -175,12 +173,8 @@ func (u *unpacker) write(h *tar.Header, content io.Reader, base, below string) e
 		return errSkipped
 	}
 	local := filepath.FromSlash(name)
-	needed := filepath.Dir(local)
-	if h.Typeflag == tar.TypeDir {
-		needed = local
-	}
-	if u.ReplacesLinks && needed != u.cursor.name {
-		if err := unlinkDirs(u.dir, needed); err != nil {
+	if u.ReplacesLinks { // Admit must find no link above the entry
+		if _, err := u.enter(filepath.Dir(local)); err != nil {
 			return err
 		}
 	}
@@ -194,7 +188,7 @@ func (u *unpacker) write(h *tar.Header, content io.Reader, base, below string) e
 		return errSkipped
 	case e.Kind == filestream.Directory:
 		u.dirTimes[name] = h.ModTime
-		_, err := u.cursor.make(local)
+		_, err := u.enter(local)
 		return err
 	case e.Kind == filestream.Link:
 		return u.writeLink(local, e)
@@ -280,13 +274,17 @@ func (u *unpacker) copyFile(from string, dir *os.Root, to string, h *tar.Header,
 func (u *unpacker) finish() {
 	for _, name := range slices.Sorted(maps.Keys(u.dirTimes)) {
 		local := filepath.FromSlash(name)
-		info, err := u.dir.Lstat(local)
+		parent, err := u.cursor.enter(filepath.Dir(local), nil)
+		if err != nil {
+			continue
+		}
+		info, err := u.cursor.Lstat(name)
 		if err != nil || !info.IsDir() {
 			continue
 		}
 		u.Receipt.note(name, info)
 		if at := u.dirTimes[name]; at.Unix() > 0 { // an archive of changes may not know the time of its directory
-			_ = u.dir.Chtimes(local, at, at) // fails for another user's directory, such as /tmp
+			_ = parent.Chtimes(filepath.Base(local), at, at) // fails for another user's directory, such as /tmp
 		}
 	}
 }

@@ -254,14 +254,16 @@ func TestUnpackWritesOverWhatAKilledOneHasLeft(t *testing.T) {
 
 func TestFilesOfOneDirectoryShareItsHandle(t *testing.T) {
 	root, _ := target(t)
-	at := newCursor(root)
-	defer at.leave()
-	first, err := at.make("a")
+	u := newUnpacker(root, platform.Linux, Selection{})
+	defer u.cursor.leave()
+	first, err := u.enter("a")
 	require.NoError(t, err)
-	if again, err := at.make("a"); again != first || err != nil {
+	_, err = u.enter(filepath.Join("a", "b", "c"))
+	require.NoError(t, err)
+	if again, err := u.enter("a"); again != first || err != nil {
 		t.Errorf("the directory is opened again: %v", err)
 	}
-	if _, err := at.make(".."); err == nil {
+	if _, err := u.enter(".."); err == nil {
 		t.Error("the cursor has left its tree")
 	}
 }

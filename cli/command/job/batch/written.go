@@ -30,6 +30,9 @@ func (u *unpacker) stampOf(info fs.FileInfo) stamp {
 }
 
 func (u *unpacker) noteStamp(name string) {
+	if u.Written == nil {
+		return
+	}
 	name = filepath.ToSlash(name)
 	if info, err := u.cursor.Lstat(name); err == nil {
 		u.Written[name] = u.stampOf(info)
@@ -39,7 +42,7 @@ func (u *unpacker) noteStamp(name string) {
 
 // replace is the function of that name for any path, but loses no file of the user's. Create gets the path's directory.
 func (u *unpacker) replace(name string, create func(dir *os.Root, temporary string) error) error {
-	dir, err := u.cursor.make(filepath.Dir(name))
+	dir, err := u.enter(filepath.Dir(name))
 	if err != nil {
 		return err
 	}
