@@ -149,7 +149,7 @@ func (b *bench) readSweeps(ctx context.Context, desks [2]*desk) error {
 
 // runToArchive runs a sweep on the second host, and waits until its engine has only the members that it keeps.
 func (d *desk) runToArchive(ctx context.Context, name string, members int) error {
-	const program = `busybox seq -f "epoch %g: loss 0.5, accuracy 0.5" 1000; busybox mkdir /out; for i in 0 1 2 3 4 5 6 7 8 9; do echo {i} >/out/$i; done`
+	const program = `busybox seq 1000 | busybox sed "s/.*/epoch &: loss 0.5, accuracy 0.5/"; busybox mkdir /out; for i in 0 1 2 3 4 5 6 7 8 9; do echo {i} >/out/$i; done`
 	err := d.run(ctx, "submit", "--name", name, "--gpus", "1", "--each", fmt.Sprint("i=1..", members), "--network", "none", "--output", name+":/out", d.image, "sh", "-c", program)
 	if err != nil {
 		return err
