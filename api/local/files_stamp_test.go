@@ -15,7 +15,7 @@ import (
 	"ddocker/test/require"
 )
 
-func TestATreeIsDescribedAnewAfterEachChange(t *testing.T) {
+func TestATreeIsDescribedDifferentlyAfterEachChange(t *testing.T) {
 	layer, r := t.TempDir(), httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil)
 	file := filepath.Join(layer, "out/a/w")
 	require.NoError(t, errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte("1"), 0o644), os.Symlink("out", layer+"/link")))

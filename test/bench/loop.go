@@ -171,7 +171,7 @@ func (d *desk) runToArchive(ctx context.Context, name string, members int) error
 	}
 }
 
-// collectAgain makes the output of a job anew, after it was removed. It asks more often than "jobs collect" does.
+// collectAgain makes the removed output of a job. It asks more often than "jobs collect" does.
 func (d *desk) collectAgain(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
