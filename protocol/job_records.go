@@ -177,7 +177,7 @@ func (c *MemberConfig) listCommand() []string {
 	return words
 }
 
-// listVariables returns the variables that the user has given, without the values of secrets. It is nil if there are none.
+// listVariables returns the variables that the user has given, without the values of secrets. It is nil only if they were not recorded.
 func (c *MemberConfig) listVariables() map[string]string {
 	submission := FindSubmission(c.Env)
 	if submission == nil {
@@ -185,9 +185,6 @@ func (c *MemberConfig) listVariables() map[string]string {
 	}
 
 	variables, secrets := submission.listVariables(c.Env), c.listSecrets()
-	if len(variables) == 0 {
-		return nil
-	}
 	for name, value := range variables {
 		variables[name] = hideSecrets(value, secrets)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -37,6 +38,31 @@ func (c *Connection) JobsAndOlder(ctx context.Context, q protocol.JobQuery) (job
 		jobs[i] = *j
 	}
 	return jobs, older, nil
+}
+
+// ExpandJobs replaces each pattern among the names by the caller's and the shared jobs that match it, oldest first. Beside an
+// error for the patterns without a match, it returns the other names.
+func (c *Connection) ExpandJobs(ctx context.Context, names []string) (expanded []string, err error) {
+	for _, name := range names {
+		if !protocol.IsPattern(name) {
+			expanded = append(expanded, name)
+			continue
+		}
+
+		jobs, failure := c.Jobs(ctx, protocol.JobQuery{Names: []string{name}})
+		jobs = slices.DeleteFunc(jobs, func(j protocol.Job) bool { return j.IsForeign() && !j.Shared })
+		if failure == nil && len(jobs) == 0 {
+			failure = fmt.Errorf(`no job that is yours or shared matches %q: "ddocker jobs" lists the jobs`, name)
+		}
+		err = errors.Join(err, failure)
+
+		for _, j := range jobs {
+			if !slices.Contains(expanded, j.Name) && !slices.Contains(names, j.Name) {
+				expanded = append(expanded, j.Name)
+			}
+		}
+	}
+	return expanded, err
 }
 
 // EachJob visits the selected jobs as they arrive. [ReadTimeout] and [AnswerLimit] hold for each job, so the list may have any

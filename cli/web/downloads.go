@@ -3,9 +3,11 @@ package web
 import (
 	"context"
 	"crypto/rand"
+	"fmt"
 	"io"
 	"mime"
 	"net/http"
+	"net/url"
 	"path"
 	"time"
 
@@ -26,11 +28,11 @@ type download struct {
 }
 
 // offer opens a download at once, so that the page can show a refusal, and answers with its address.
-func (s *Server) offer(open func(ctx context.Context, name string) (*download, error)) http.HandlerFunc {
+func (s *Server) offer(open func(ctx context.Context, name string, query url.Values) (*download, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithCancel(context.WithoutCancel(r.Context()))
 		detach := context.AfterFunc(r.Context(), cancel)
-		d, err := open(ctx, r.PathValue("name"))
+		d, err := open(ctx, r.PathValue("name"), r.URL.Query())
 		if err != nil {
 			s.answer(w, nil, err)
 			return
@@ -71,18 +73,13 @@ func (s *Server) deliver(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (s *Server) openWholeLog(ctx context.Context, name string) (*download, error) {
-	return s.openLog(ctx, name, container.LogsOptions{})
-}
-
 // openLog returns a container's output and errors as one text.
-func (s *Server) openLog(ctx context.Context, name string, options container.LogsOptions) (*download, error) {
+func (s *Server) openLog(ctx context.Context, name string, _ url.Values) (*download, error) {
 	is, err := s.Docker.ContainerInspect(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	options.ShowStdout, options.ShowStderr = true, true
-	log, err := s.Docker.ContainerLogs(ctx, name, options)
+	log, err := s.Docker.ContainerLogs(ctx, name, container.LogsOptions{ShowStdout: true, ShowStderr: true})
 	if err != nil {
 		return nil, err
 	}
@@ -94,15 +91,55 @@ func (s *Server) openLog(ctx context.Context, name string, options container.Log
 	return &download{path.Base(is.Name) + ".log", "text/plain; charset=utf-8", write, log.Close}, nil
 }
 
-// openDataset takes [OWNER/]NAME@VERSION.
-func (s *Server) openDataset(ctx context.Context, name string) (*download, error) {
+// openDataset takes [OWNER/]NAME@VERSION, and the parameter "path" for a part of it.
+func (s *Server) openDataset(ctx context.Context, name string, query url.Values) (*download, error) {
 	if _, err := protocol.ParseDatasetRef(name); err != nil { // the name must not lead to another route
 		return nil, err
 	}
-	answer, err := s.Send(ctx, http.MethodGet, protocol.FillPath(protocol.PathDatasetArchive, name), nil)
+	answer, err := s.Send(ctx, http.MethodGet, protocol.FillPath(protocol.PathDatasetArchive, name), url.Values{"path": query["path"]})
 	if err != nil {
 		return nil, err
 	}
+	return asArchive(answer, path.Base(name), query.Get("path")), nil
+}
+
+// openFiles returns the parameter "path" of a container, or its target if it is a link. A relative path starts at the working
+// directory.
+func (s *Server) openFiles(ctx context.Context, name string, query url.Values) (*download, error) {
+	is, err := s.Docker.ContainerInspect(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	from := query.Get("path")
+	if !path.IsAbs(from) && is.Config != nil {
+		from = path.Join("/", is.Config.WorkingDir, from)
+	}
+
+	// After an error, the request for the archive gets the same one, with its text.
+	target := from
+	if stat, err := s.Docker.ContainerStatPath(ctx, is.ID, from); err == nil && path.IsAbs(stat.LinkTarget) {
+		target = stat.LinkTarget
+	} else if err == nil && stat.LinkTarget != "" {
+		target = path.Join(path.Dir(path.Clean(from)), stat.LinkTarget)
+	}
+	answer, err := s.Send(ctx, http.MethodGet, "/containers/"+is.ID+"/archive", url.Values{"path": {target}})
+	if err != nil {
+		return nil, err
+	}
+
+	// Such an archive breaks off, and a browser would not say why.
+	if gap := answer.Header.Get(protocol.HeaderIncomplete); gap != "" {
+		answer.Body.Close()
+		return nil, fmt.Errorf(`%s: "ddocker jobs fetch %s PATH" copies the rest`, gap, path.Base(is.Name))
+	}
+	return asArchive(answer, path.Base(is.Name), from), nil
+}
+
+// asArchive names the archive of a path after that, and after what has it.
+func asArchive(answer *http.Response, name, from string) *download {
+	if base := path.Base(from); base != "." && base != "/" {
+		name += "-" + base
+	}
 	write := func(w io.Writer) (int64, error) { return io.Copy(w, answer.Body) }
-	return &download{path.Base(name) + ".tar", "application/x-tar", write, answer.Body.Close}, nil
+	return &download{name + ".tar", "application/x-tar", write, answer.Body.Close}
 }

@@ -2,12 +2,15 @@ package web
 
 import (
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"path"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -16,6 +19,8 @@ import (
 
 	"github.com/docker/docker/client"
 	"github.com/docker/docker/pkg/stdcopy"
+
+	"ddocker/protocol"
 )
 
 // offered asks for a download as the page does, and returns its address.
@@ -91,6 +96,36 @@ func TestADownloadThatBreaksOffIsNotTakenForTheWhole(t *testing.T) {
 	}
 }
 
+func TestAMembersFilesAreFoundFromItsWorkingDirectory(t *testing.T) {
+	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.FormValue("path") == "/workspace/best" {
+			w.Header().Set("X-Docker-Container-Path-Stat", base64.StdEncoding.EncodeToString([]byte(`{"linkTarget":"step-9"}`)))
+		}
+		io.WriteString(w, `{"Id":"c1","Name":"/lr-1","Config":{"WorkingDir":"/workspace"}}`)
+	}))
+	defer agent.Close()
+	s := echoServer(t)
+	var err error
+	if s.Docker, err = client.NewClientWithOpts(client.WithHost("tcp://" + agent.Listener.Addr().String())); err != nil {
+		t.Fatal(err)
+	}
+
+	for from, want := range map[string]string{"out": "/workspace/out", "/tmp/out": "/tmp/out", "best": "/workspace/step-9"} {
+		w := ask(s, "GET", offered(t, s, "files/c1?path="+from), "", "", "")
+		isNamed := w.Header().Get("Content-Disposition") == "attachment; filename=lr-1-"+path.Base(from)+".tar"
+		if !isNamed || w.Body.String() != "GET /containers/c1/archive?path="+url.QueryEscape(want) {
+			t.Errorf("%s: got %v %s", from, w.Header(), w.Body)
+		}
+	}
+
+	s.Send = func(context.Context, string, string, url.Values) (*http.Response, error) {
+		return &http.Response{Header: http.Header{protocol.HeaderIncomplete: {"its image is gone"}}, Body: http.NoBody}, nil
+	}
+	if w := ask(s, "POST", here+"/api/download/files/c1?path=out", s.key, "", ""); w.Code == http.StatusOK || !strings.Contains(w.Body.String(), "its image is gone") {
+		t.Errorf("a part is offered: %d %s", w.Code, w.Body)
+	}
+}
+
 func TestTheWholeLogIsPlainText(t *testing.T) {
 	const text = "<b>epoch 1</b>\nout of memory\n"
 	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -98,7 +133,7 @@ func TestTheWholeLogIsPlainText(t *testing.T) {
 		switch {
 		case strings.HasSuffix(r.URL.Path, "/json"):
 			_ = json.NewEncoder(w).Encode(map[string]any{"Name": "/lr-1", "Config": map[string]bool{"Tty": hasTerminal}}) // the client judges the answer
-		case query.Has("follow") || query.Get("tail") == logTail:
+		case query.Has("follow") || query.Get("tail") == strconv.Itoa(logTail):
 			t.Errorf("the log is asked with %v", query)
 		case hasTerminal:
 			io.WriteString(w, text)

@@ -9,41 +9,6 @@ import (
 	"ddocker/protocol"
 )
 
-// results is the table of a sweep.
-type results struct {
-	Rows []resultRow
-}
-
-type resultRow struct {
-	Name     string
-	State    protocol.JobState // when the last line was read
-	Values   []Variable
-	Metrics  []protocol.Metric
-	LastLine string
-	IsUnread bool
-}
-
-func (s *Server) results(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), readTimeout)
-	defer cancel()
-	job, err := s.askJob(ctx, r.PathValue("name"), protocol.QueryResults)
-	if err != nil {
-		s.answer(w, nil, err)
-		return
-	}
-
-	table := results{Rows: []resultRow{}}
-	for _, m := range job.Members {
-		row := resultRow{Name: m.Name, State: m.State, Metrics: m.Metrics, LastLine: m.LastLine, IsUnread: m.IsUnread}
-		for name, value := range protocol.ParseValues(m.Values) {
-			row.Values = append(row.Values, Variable{name, value})
-		}
-		table.Rows = append(table.Rows, row)
-	}
-
-	s.answer(w, table, nil)
-}
-
 // records has what is known of a job's records. Problem says why some are incomplete.
 type records struct {
 	Records []protocol.Record
@@ -70,7 +35,12 @@ func (s *Server) records(w http.ResponseWriter, r *http.Request) {
 	reply(w, http.StatusOK, known)
 }
 
-func (s *Server) askJob(ctx context.Context, name, query string) (job protocol.Job, err error) {
-	err = s.get(ctx, protocol.FillPath(protocol.PathJob, name), url.Values{query: {"1"}}, &job)
+// askJob sets each of the parameters to 1.
+func (s *Server) askJob(ctx context.Context, name string, parameters ...string) (job protocol.Job, err error) {
+	query := url.Values{}
+	for _, parameter := range parameters {
+		query.Set(parameter, "1")
+	}
+	err = s.get(ctx, protocol.FillPath(protocol.PathJob, name), query, &job)
 	return job, err
 }

@@ -3,11 +3,14 @@ package web
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"ddocker/protocol"
 )
@@ -36,14 +39,40 @@ func wantAnswer(t *testing.T, s *Server, path string, parts ...string) string {
 	return got
 }
 
-func TestResultsHaveValuesAndMetricsInTheirOrder(t *testing.T) {
-	answers := map[string]string{"/ddocker/jobs/lr?results=1": `{"Members":[
-		{"Name":"lr-1","Values":"tag=\"a b=c\" lr=1e-3","Metrics":[{"Name":"loss","Value":"NaN"},{"Name":"acc","Value":"0.50"}]},
-		{"Name":"lr-2","IsUnread":true}]}`}
-	s := serverWith(t, answers)
-	wantAnswer(t, s, "/results/lr", `"Values":[{"Name":"tag","Value":"a b=c"},{"Name":"lr","Value":"1e-3"}]`,
-		`"Metrics":[{"Name":"loss","Value":"NaN"},{"Name":"acc","Value":"0.50"}]`, `"IsUnread":true`)
-	wantAnswer(t, s, "/results/gone", "no such job")
+func TestThePageGetsTheTableWithItsOrders(t *testing.T) {
+	s := serverWith(t, map[string]string{"/ddocker/jobs/lr?results=1&runs=1": `{"Name":"lr","Members":[
+		{"Name":"lr-1","State":"done","Values":"tag=\"a b=c\" seed=1","Metrics":[{"Name":"loss","Value":"0.123456789"}]},
+		{"Name":"lr-2","State":"done","Values":"tag=\"a b=c\" seed=2","IsUnread":true},
+		{"Name":"lr-3","State":"failed","Values":"tag=x seed=1","Metrics":[{"Name":"loss","Value":"2"}]}]}`})
+	s.ExpandJobs = func(_ context.Context, names []string) ([]string, error) { return names, nil }
+	s.Records = func(_ context.Context, job *protocol.Job) ([]protocol.Record, error) {
+		return slices.Repeat([]protocol.Record{{Command: []string{"train"}}}, len(job.Members)), nil
+	}
+
+	wantAnswer(t, s, "/results?job=lr", `"Cells":["a b=c","a b=c","x"]`, `"Rounded":["0.12346","","2"],"Ascending":[0,2,1],"Descending":[2,0,1]`,
+		`"Members":["lr-2"],"IsDone":true,"IsUnread":true`, `"Members":["lr-3"],"IsDone":false`, "the results of lr-2 are missing")
+	wantAnswer(t, s, "/results?job=lr&mean=seed", `"Cells":["1 done, 1 unread","failed"]`, `"Members":["lr-1","lr-2"],"IsDone":false`)
+	wantAnswer(t, s, "/results?job=lr&job=gone", "no such job")
+	wantAnswer(t, s, "/results?job=lr/share", "not the name of a job")
+}
+
+func TestALogHasAMarkAfterEachAttemptThatItShows(t *testing.T) {
+	var attempts []protocol.Attempt
+	for _, end := range []int64{5, 20, 30} {
+		attempts = append(attempts, protocol.Attempt{Host: "h1", EndedTime: time.Unix(end, 0), ExitCode: new(int(end))})
+	}
+
+	var log strings.Builder
+	take := markAttempts(&log, attempts)
+	for _, entry := range []string{"10Z a\n", "20.01Z 50%", "21Z b\n", "31Z c\n"} {
+		if _, err := take.Write([]byte("1970-01-01T00:00:" + entry)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const mark = "----- An attempt on h1 has ended with exit code %d. The next begins here. -----\n"
+	if want := fmt.Sprintf("a\n50%%\n"+mark+"b\n"+mark+"c\n", 20, 30); log.String() != want {
+		t.Errorf("got\n%s", &log)
+	}
 }
 
 func TestRecordsAreShownAsFarAsTheyAreKnown(t *testing.T) {

@@ -21,6 +21,7 @@ const (
 	readTimeout   = 30 * time.Second
 	changeTimeout = 10 * time.Minute
 	maxForm       = 64 << 10 // bytes
+	maxListed     = 500      // files of a directory
 )
 
 // Form has the answers to the questions of "ddocker create", as the user typed them.
@@ -46,7 +47,7 @@ type Dataset struct {
 	Scratch               bool
 }
 
-// Variable is a variable or a secret of a new container, or a swept value of a member.
+// Variable is a variable or a secret of a new container.
 type Variable struct{ Name, Value string }
 
 // MoveForm has the arguments of "ddocker move", as the user typed them.
@@ -100,11 +101,13 @@ func (s *Server) api() map[string]http.HandlerFunc {
 		"DELETE /api/ddocker/volumes/{name}/backup":    s.pass,
 
 		"GET /api/details/{name}":              s.details,
+		"GET /api/files/{name...}":             s.datasetFiles,
 		"GET /api/storage":                     s.storage,
-		"GET /api/results/{name}":              s.results,
+		"GET /api/results":                     s.results,
 		"GET /api/records/{name}":              s.records,
-		"POST /api/download/log/{name}":        s.offer(s.openWholeLog),
+		"POST /api/download/log/{name}":        s.offer(s.openLog),
 		"POST /api/download/dataset/{name...}": s.offer(s.openDataset),
+		"POST /api/download/files/{name}":      s.offer(s.openFiles),
 		"POST /api/plan":                       s.plan,
 		"POST /api/why":                        s.why,
 		"POST /api/create":                     s.create,
@@ -170,7 +173,8 @@ type details struct {
 	Datasets         []mountedDataset       `json:",omitempty"`
 	CpusetCpus       string
 	NanoCPUs, Memory int64
-	AutoRemove       bool `json:",omitempty"`
+	AutoRemove       bool   `json:",omitempty"`
+	OutputPath       string `json:",omitempty"`
 }
 
 type mountedDataset struct {
@@ -203,7 +207,8 @@ func (s *Server) details(w http.ResponseWriter, r *http.Request) {
 	if limits.CPUQuota > 0 {
 		limits.NanoCPUs = limits.CPUQuota * (1e9 / cmp.Or(limits.CPUPeriod, 100_000))
 	}
-	shown := details{append([]string{is.Path}, is.Args...), is.Config.WorkingDir, is.Mounts, nil, limits.CpusetCpus, limits.NanoCPUs, limits.Memory, limits.AutoRemove}
+	shown := details{append([]string{is.Path}, is.Args...), is.Config.WorkingDir, is.Mounts, nil, limits.CpusetCpus, limits.NanoCPUs, limits.Memory, limits.AutoRemove, ""}
+	_, shown.OutputPath, _ = protocol.ParseOutput(is.Config.Labels[protocol.LabelJobOutput]) // most containers have none
 
 	// The engine knows a dataset only as a path of its host.
 	datasets, _ := protocol.ParseDataLabel(is.Config.Labels[protocol.LabelData]) // the agent has written the label
@@ -221,6 +226,35 @@ func (s *Server) storage(w http.ResponseWriter, r *http.Request) {
 	var used struct{ Ddocker protocol.Disks }
 	err := s.get(ctx, "/system/df", url.Values{protocol.QueryOwners: {"1"}, protocol.QueryItems: {"1"}}, &used)
 	s.answer(w, used.Ddocker, err)
+}
+
+// datasetFiles answers with the first entries in the directory "path" of [OWNER/]NAME@VERSION.
+func (s *Server) datasetFiles(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), readTimeout)
+	defer cancel()
+	name := r.PathValue("name")
+	if _, err := protocol.ParseDatasetRef(name); err != nil { // the name must not lead to another route
+		s.answer(w, nil, err)
+		return
+	}
+	answer, err := s.Send(ctx, http.MethodGet, protocol.FillPath(protocol.PathDatasetFiles, name), url.Values{"path": r.URL.Query()["path"]})
+	if err != nil {
+		s.answer(w, nil, err)
+		return
+	}
+	defer answer.Body.Close()
+
+	files, in := []protocol.DatasetFile{}, json.NewDecoder(answer.Body)
+	for err == nil && len(files) <= maxListed {
+		var file protocol.DatasetFile
+		if err = in.Decode(&file); err == nil {
+			files = append(files, file)
+		}
+	}
+	if err == io.EOF {
+		err = nil
+	}
+	s.answer(w, map[string]any{"Files": files[:min(len(files), maxListed)], "HasMore": len(files) > maxListed}, err)
 }
 
 func (s *Server) why(w http.ResponseWriter, r *http.Request) {

@@ -52,6 +52,8 @@ type Config struct {
 	// Records returns the records of the members of a job that was asked with [protocol.QueryRuns]. With an error, it
 	// returns what is known.
 	Records func(ctx context.Context, job *protocol.Job) ([]protocol.Record, error)
+	// ExpandJobs replaces the patterns among some names by the jobs that they mean.
+	ExpandJobs func(ctx context.Context, names []string) ([]string, error)
 	// News takes sentences for the user's terminal.
 	News io.Writer
 }

@@ -9,13 +9,9 @@ import (
 
 	"github.com/coder/websocket"
 	"github.com/coder/websocket/wsjson"
-	"github.com/docker/docker/api/types/container"
 
 	"ddocker/cli/access"
 )
-
-// logTail is how many earlier lines of a log are shown.
-const logTail = "2000"
 
 // socket serves a stream of a container as a WebSocket: of plain requests, a browser has only six under way
 // for all its tabs. Binary messages are the container's bytes, text messages are JSON. An error is sent last.
@@ -111,16 +107,6 @@ func (s *screen) show(output func(io.Writer) (int64, error)) error {
 		return err
 	}
 	return <-ended
-}
-
-func (s *Server) logs(ctx context.Context, page *websocket.Conn, name string) error {
-	out := newScreen(ctx, page, nil)
-	log, err := s.openLog(out.ctx, name, container.LogsOptions{Follow: true, Tail: logTail})
-	if err != nil {
-		return err
-	}
-	defer func() { _ = log.close() }() // it was only read
-	return out.show(log.write)
 }
 
 func (s *Server) terminal(ctx context.Context, page *websocket.Conn, name string) error {

@@ -120,7 +120,7 @@ func webConfig(a *command.App) (web.Config, error) {
 			return http.StatusBadGateway
 		},
 		Kind: apiclient.RefusalKind,
-		Plan: cluster.Plan, Records: cluster.Records,
+		Plan: cluster.Plan, Records: cluster.Records, ExpandJobs: cluster.ExpandJobs,
 		Why: func(ctx context.Context, f web.Form) (any, error) { return whyByForm(ctx, a, *cluster, f) },
 		Move: func(ctx context.Context, name string, f web.MoveForm) (protocol.MovePlan, error) {
 			r, err := readMoveForm(f)

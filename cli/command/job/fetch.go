@@ -35,8 +35,8 @@ func newJobsFetch(a *command.App) *cobra.Command {
 			"of directories. Quote patterns.\n\n" +
 			"DIRECTORY/MEMBER.json gets the member's record, as in \"ddocker jobs inspect\", and DIRECTORY/MEMBER.log its log.\n\n" +
 			"The command copies what it can. The exit code is 1 if members or files are missing, or if the job has ended without success.",
-		Example: "  ddocker jobs fetch lr out results    # results/lr-1/, results/lr-1.json, ...\n" +
-			"  ddocker jobs fetch 'lr-[1-4]' 'checkpoints/**/best*' results",
+		Example: "  ddocker jobs fetch lr out ../results    # lr-1/, lr-1.json, ...\n" +
+			"  ddocker jobs fetch 'lr-[1-4]' 'checkpoints/**/best*' ../results",
 		Args:              syntax.Arguments(2, 3),
 		ValidArgsFunction: completion.Names(a, 1, jobNames),
 		RunE: func(c *cobra.Command, args []string) error {

@@ -51,14 +51,16 @@ func NewJobs(a *command.App) *cobra.Command {
 			"and failed, and why. \"ddocker jobs NAME\" lists the members of one or more jobs with their values.\n\n" +
 			"Members are containers, so every command for containers works on them. logs, why and stop\n" +
 			"also take the name of a whole job.\n\n" +
-			"--results shows each member's last line. If a program ends by printing a JSON object, such as\n" +
-			"{\"loss\": 0.31}, its numbers are columns for --sort and --format csv.\n\n" +
+			"--results compares the members of all named jobs: what differs between them, and their last\n" +
+			"lines. If a program ends by printing JSON or a dict, such as {\"loss\": 0.31}, its numbers are\n" +
+			"columns for --sort, --mean and --format csv. A quoted pattern means your jobs and shared ones.\n\n" +
 			"A terminal shows the queued and running jobs, the 20 that ended last and your own last 5.\n" +
 			"-a, --since, -q, --format and pipes have no such limit. --no-trunc shows all columns in full.\n\n" +
 			"Templates for --format can use the fields that --format json shows, such as .Name .Failed\n" +
-			".HasEnded, and for members .State .ExitCode .Host .SweptValues, and with --results .Metrics.",
-		Example:           "  ddocker jobs --mine\n  ddocker jobs --since 7d --filter state=failed\n  ddocker jobs lr\n  ddocker jobs --sort loss lr\n  ddocker logs lr\n  ddocker jobs retry lr\n  ddocker jobs fetch lr out results",
-		Args:              syntax.Named(0, -1, -1),
+			".HasEnded, and for members .State .ExitCode .Host .SweptValues, and with --results .Settings\n" +
+			"and .Metrics. There and in pipes, a queued member's state is \"waits\", and a running one's \"runs\".",
+		Example:           "  ddocker jobs --mine\n  ddocker jobs --since 7d --filter state=failed\n  ddocker jobs lr\n  ddocker jobs --sort loss 'trial*'\n  ddocker jobs --mean seed --sort -acc lr\n  ddocker logs lr\n  ddocker jobs retry lr\n  ddocker jobs fetch lr out ../results",
+		Args:              checkNamesOrPatterns,
 		ValidArgsFunction: completion.Names(a, 0, jobNames),
 		RunE:              func(c *cobra.Command, args []string) error { return runJobs(a, c, o, args) },
 	}
@@ -83,6 +85,11 @@ func NewJobs(a *command.App) *cobra.Command {
 	})
 	c.AddCommand(ls, newJobsWait(a), newJobsStop(a), newJobsRetry(a), newJobsUpdate(a), newJobsUnblock(a), newJobsCollect(a), newJobsFetch(a), newJobsInspect(a), newJobsDiff(a), newJobsShare(a), newJobsUnshare(a), newJobsRm(a), newJobsPrune(a))
 	return c
+}
+
+// checkNamesOrPatterns lets patterns pass, which never become part of a request's path.
+func checkNamesOrPatterns(c *cobra.Command, args []string) error {
+	return syntax.Named(0, -1, -1)(c, slices.DeleteFunc(slices.Clone(args), protocol.IsPattern))
 }
 
 // runJobs also understands ls, list, logs and cancel as a first argument, unless a job has that name.
@@ -115,14 +122,14 @@ func runJobs(a *command.App, c *cobra.Command, o *jobsOptions, args []string) er
 			return err
 		}
 		return showJobLogs(ctx, a, cluster, &job, container.LogsOptions{})
-	case o.wantsResults():
-		return syntax.UsageError{Command: c, Code: 125, Message: "a table of results has one job: run the command for each"}
 	case args[0] == "cancel":
 		return changeJobs(ctx, a, args[1:], func(ctx context.Context, cluster *apiclient.Connection, job *protocol.Job) error {
 			return cluster.StopJob(ctx, job, nil, a.Stderr)
 		})
 	case isListWord(args[0]):
 		return listMembers(ctx, a, cluster, args[1:], o)
+	case o.wantsResults():
+		return listMembers(ctx, a, cluster, args, o)
 	}
 
 	if _, err := jobOrMember(ctx, cluster, args[0]); !errdefs.IsNotFound(err) {
@@ -158,7 +165,7 @@ func noteJob(j *protocol.Job, w queuetext.Words, more ...string) string {
 
 func listJobs(ctx context.Context, a *command.App, cluster *apiclient.Connection, o *jobsOptions) error {
 	if o.wantsResults() {
-		return command.ExitError{Code: 125, Err: errors.New(`--results, --sort and --format csv need the name of a job, as in "ddocker jobs --results NAME"`)}
+		return command.ExitError{Code: 125, Err: errors.New(`--results, --sort, --mean and --format csv need the name of a job, as in "ddocker jobs --results NAME"`)}
 	}
 
 	onlyRecent := o.IsForPerson(a.Stdout) && !o.all && o.query.Since.IsZero()

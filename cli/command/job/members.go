@@ -162,12 +162,16 @@ type listedJob struct {
 	whole, shown protocol.Job // filters change neither the columns of the results, nor the advice
 }
 
-// listMembers prints one table for all names. If some cannot be listed, it has the others. Results are of one job only.
+// listMembers prints one table for all names. If some cannot be listed, it has the others.
 func listMembers(ctx context.Context, a *command.App, cluster *apiclient.Connection, names []string, o *jobsOptions) error {
 	jobs, missing := findListed(ctx, cluster, names, o)
 	if len(jobs) == 0 {
 		return missing
 	}
+
+	// Sentences about each of many runs would bury the table that compares them.
+	isComparison := o.wantsResults() && len(jobs) > 1
+	tellsOfJobs := o.Format == "" && !o.Quiet && !isComparison
 
 	var rows []memberRow
 	for _, one := range jobs {
@@ -175,10 +179,10 @@ func listMembers(ctx context.Context, a *command.App, cluster *apiclient.Connect
 		if job.Members != nil && one.whole.IsIncomplete() {
 			a.Warn(console.OneLine(job.Note))
 		}
-		if job.IsForeign() && o.Format == "" && !o.Quiet {
+		if job.IsForeign() && tellsOfJobs {
 			fmt.Fprintf(a.Stderr, "Job %s belongs to %s.\n", job.Name, job.User)
 		}
-		if job.Shared && o.Format == "" && !o.Quiet {
+		if job.Shared && tellsOfJobs {
 			fmt.Fprintf(a.Stderr, "Job %s is shared with all users.\n", job.Name)
 		}
 		rows = append(rows, newMemberRows(job, o.Words(a.Stdout))...)
@@ -187,8 +191,7 @@ func listMembers(ctx context.Context, a *command.App, cluster *apiclient.Connect
 	var err error
 	first := jobs[0]
 	if o.wantsResults() {
-		err = writeResults(a, o, &first.shown, findColumns(first.whole.Members))
-		err = cmp.Or(err, errors.Join(checkResultsRead(&first.shown), checkAllExist(&first.whole, "results")))
+		err = writeResults(ctx, a, cluster, o, jobs)
 	} else {
 		err = table.Write(a.Stdout, layOutMembers(), o.Listing, rows)
 	}
@@ -199,7 +202,7 @@ func listMembers(ctx context.Context, a *command.App, cluster *apiclient.Connect
 		fmt.Fprintf(a.Stderr, "\"ddocker jobs --results %s\" compares the members' last lines.\n", first.name)
 	}
 	for _, one := range jobs {
-		if o.Format == "" && !o.Quiet && len(one.shown.Members) > 0 {
+		if tellsOfJobs && len(one.shown.Members) > 0 {
 			tellInputs(a, &one.shown)
 			tellOutput(a, &one.shown)
 			tellBlocked(a, one.name, one.shown.Blocked)
@@ -217,7 +220,9 @@ func findListed(ctx context.Context, cluster *apiclient.Connection, names []stri
 	query := url.Values{"standing": {"1"}, protocol.QueryDetails: {strconv.FormatBool(!o.Quiet)}}
 	if o.wantsResults() {
 		query.Set(protocol.QueryResults, "1")
+		query.Set(protocol.QueryRuns, "1")
 	}
+	names, unmatched := cluster.ExpandJobs(ctx, names)
 
 	jobs, failures := make([]*listedJob, len(names)), make([]error, len(names))
 	var asking errgroup.Group
@@ -238,7 +243,7 @@ func findListed(ctx context.Context, cluster *apiclient.Connection, names []stri
 		})
 	}
 	_ = asking.Wait() // failures has the errors
-	return slices.DeleteFunc(jobs, func(job *listedJob) bool { return job == nil }), errors.Join(failures...)
+	return slices.DeleteFunc(jobs, func(job *listedJob) bool { return job == nil }), errors.Join(append(failures, unmatched)...)
 }
 
 // askForFailures returns a job that has ended once more, with the details of its failed members. The answer has no members if

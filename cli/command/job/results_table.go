@@ -11,23 +11,18 @@ import (
 
 	"ddocker/cli/command"
 	"ddocker/cli/console"
+	"ddocker/cli/results"
 	"ddocker/cli/table"
 )
 
-const (
-	// shortValue is the width to which a narrow terminal may cut a swept value, and shortDigits how many digits it keeps of a metric.
-	shortValue  = 16
-	shortDigits = 5
-)
+// shortValue is the width to which a narrow terminal may cut a setting.
+const shortValue = 16
 
-// showResults prints the rows as a table, which a terminal gets fitted to its width. Sorted is the column of --sort, if any.
-func showResults(a *command.App, l table.Listing, columns []resultColumn, rows []resultRow, sorted resultColumn) error {
-	cells := make([]filledColumn, len(columns))
-	for i, c := range columns {
-		cells[i].resultColumn = c
-		for _, r := range rows {
-			cells[i].cells = append(cells[i].cells, c.cell(&r))
-		}
+// showResults prints the table, which a terminal gets fitted to its width. Sorted is the column of --sort, if any.
+func showResults(a *command.App, l table.Listing, t *results.Table, sorted results.Key) error {
+	cells := make([]filledColumn, len(t.Columns))
+	for i, c := range t.Columns {
+		cells[i] = filledColumn{c, t.ListCells(c.Key)}
 	}
 	var hidden []string
 	if width := l.FitsTo(a.Stdout); width > 0 {
@@ -42,7 +37,7 @@ func showResults(a *command.App, l table.Listing, columns []resultColumn, rows [
 
 // filledColumn is a column with its cell in each row.
 type filledColumn struct {
-	resultColumn
+	results.Column
 	cells []string
 }
 
@@ -61,11 +56,11 @@ func writeResultsTable(w io.Writer, l table.Listing, columns []filledColumn) err
 			rows[i][field] = table.Dash(cell)
 		}
 
-		shown := table.Column{Title: c.title, Cell: "{{." + field + "}}", Prose: c.kind == columnLastLine}
-		if c.kind == columnValue {
+		shown := table.Column{Title: c.Title, Cell: "{{." + field + "}}", Prose: c.Kind == results.LastLine}
+		if c.mayBeCut() {
 			shown.Cut = shortValue
 		}
-		t.Titles[field], t.Screen, templates = c.title, append(t.Screen, shown), append(templates, shown.Cell)
+		t.Titles[field], t.Screen, templates = c.Title, append(t.Screen, shown), append(templates, shown.Cell)
 	}
 	t.Columns = strings.Join(templates, "\t")
 	return table.Write(w, t, l, rows)
@@ -73,11 +68,11 @@ func writeResultsTable(w io.Writer, l table.Listing, columns []filledColumn) err
 
 // fitResults returns the columns that a terminal shows, and the titles of those for which it has no room. Before it hides
 // any, it rounds the metrics.
-func fitResults(columns []filledColumn, sorted resultColumn, width int) (shown []filledColumn, hidden []string) {
+func fitResults(columns []filledColumn, sorted results.Key, width int) (shown []filledColumn, hidden []string) {
 	const gap = 2
 	columns = slices.DeleteFunc(columns, func(c filledColumn) bool {
 		isEmpty := !slices.ContainsFunc(c.cells, func(cell string) bool { return cell != "" })
-		return isEmpty && c.kind != columnName
+		return isEmpty && c.Kind != results.Name
 	})
 	free := func() int {
 		left := width + gap
@@ -88,22 +83,25 @@ func fitResults(columns []filledColumn, sorted resultColumn, width int) (shown [
 	}
 
 	if free() < 0 {
-		for _, c := range columns {
-			c.round()
+		for i, c := range columns {
+			if c.Kind.IsResult() {
+				columns[i].cells = results.Round(c.cells)
+			}
 		}
 	}
 
-	// Later metrics go first, and then later values. The sorted column stays, or else the first metric.
-	kept := sorted
-	if first := slices.IndexFunc(columns, func(c filledColumn) bool { return c.kind == columnMetric }); first >= 0 && sorted.kind != columnMetric {
-		kept = columns[first].resultColumn
+	// Later metrics go first, and then later settings. The sorted column stays, and so does its metric or else the first, with its spread.
+	kept := sorted.Name
+	if first := slices.IndexFunc(columns, func(c filledColumn) bool { return c.Kind.IsResult() }); first >= 0 && !sorted.Kind.IsResult() {
+		kept = columns[first].Name
 	}
 	for at, left := len(columns)-1, free(); at >= 0 && left < 0; at-- {
 		c := columns[at]
-		mayGo := c.kind == columnMetric || c.kind == columnValue
-		if mayGo && c.resultColumn != sorted && c.resultColumn != kept {
+		isSpareResult := c.Kind.IsResult() && c.Name != kept
+		isSpareSetting := c.Kind.IsSetting() && c.Key != sorted
+		if isSpareResult || isSpareSetting {
 			left += c.measure() + gap
-			columns, hidden = slices.Delete(columns, at, at+1), append(hidden, c.title)
+			columns, hidden = slices.Delete(columns, at, at+1), append(hidden, c.Title)
 		}
 	}
 	slices.Reverse(hidden)
@@ -116,22 +114,17 @@ func (c filledColumn) measure() int {
 	for _, cell := range c.cells {
 		width = max(width, runewidth.StringWidth(cell))
 	}
-	switch c.kind {
-	case columnValue:
+	switch {
+	case c.mayBeCut():
 		width = min(width, shortValue)
-	case columnLastLine: // it goes below its row
+	case c.Kind == results.LastLine: // it goes below its row
 		width = 0
 	}
-	return max(width, len(c.title))
+	return max(width, len(c.Title))
 }
 
-// round shortens the fractions in a column of metrics. Whole numbers, such as steps, stay exact.
-func (c filledColumn) round() {
-	for i, cell := range c.cells {
-		value, _ := parseNumber(cell)
-		short := strconv.FormatFloat(value, 'g', shortDigits, 64)
-		if c.kind == columnMetric && strings.Contains(cell, ".") && len(short) < len(cell) {
-			c.cells[i] = short
-		}
-	}
+// mayBeCut reports whether the column has settings, or the lists of members whose means the rows are.
+func (c filledColumn) mayBeCut() bool {
+	isList := func(cell string) bool { return strings.Contains(cell, ",") }
+	return c.Kind.IsSetting() || c.Kind == results.Name && slices.ContainsFunc(c.cells, isList)
 }

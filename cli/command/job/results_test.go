@@ -3,6 +3,7 @@ package job_test
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -79,7 +80,6 @@ func TestResultsAreSortedByAnyColumn(t *testing.T) {
 	}
 	g.Runs(t, "", "jobs", "--sort", "-los", "lr").Wants(t, 1, "", `no column "los"`, "NAME, lr, opt, STATE, loss, acc, LAST LINE")
 	g.Runs(t, "", "jobs", "--sort", "", "lr").Wants(t, 125, "", "name a column")
-	g.Runs(t, "", "jobs", "--results", "lr", "wd").Wants(t, 125, "", "has one job")
 
 	g = sweepOf(t, append(make([]protocol.Member, 8), doneWith("", "-logp=2 a=1 A=2"), doneWith("", "-logp=1 a=2 A=1"))...)
 	for column, want := range map[string]string{"name": "lr-1\nlr-2\n", "-logp": "lr-10\n", "--logp": "lr-9\n", "a": "lr-9\n", "A": "lr-10\n"} {
@@ -87,6 +87,56 @@ func TestResultsAreSortedByAnyColumn(t *testing.T) {
 			t.Errorf("by %s: %+v", column, got)
 		}
 	}
+}
+
+// trials returns an agent with two runs of the caller, and a shared and a private one of a colleague.
+func trials(t *testing.T) *clitest.Agent {
+	g := clitest.NewAgent(t)
+	var jobs []protocol.Job
+	for i, name := range []string{"trial.1", "trial", "trial-shared", "trial-private"} {
+		m := doneWith("", fmt.Sprint("loss=", 4-i))
+		m.Name, m.ID = name, name
+		job := protocol.Job{Name: name, Own: new(i < 2), Shared: i == 2, Done: 1, Members: []protocol.Member{m}}
+		jobs = append(jobs, job)
+
+		g.HandleFunc("/ddocker/jobs/"+name, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, clitest.AsJSON(job)) })
+		g.HandleFunc("/containers/"+name+"/json", func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprint(w, clitest.AsJSON(map[string]protocol.MemberConfig{"Config": {
+				Cmd: []string{"train", "--seed", fmt.Sprint(i), "--wd", fmt.Sprint(i / 2), "--key", "hf_" + name},
+				Env: []string{"KEY=hf_" + name, new(protocol.Submission).Variable()}, Labels: map[string]string{protocol.LabelSecrets: "KEY"},
+			}}))
+		})
+	}
+	g.HandleFunc("/ddocker/jobs", func(w http.ResponseWriter, r *http.Request) {
+		q, _ := protocol.ParseJobQuery(r.URL.Query()) // it has only names
+		fmt.Fprint(w, clitest.AsJSON(slices.DeleteFunc(slices.Clone(jobs), func(j protocol.Job) bool { return !q.SelectsName(j.Name) })))
+	})
+	return g
+}
+
+func TestOneTableCoversTheJobsOfAPattern(t *testing.T) {
+	g := trials(t)
+	const csv = "NAME,seed,wd,STATE,loss,LAST LINE\ntrial-shared,2,1,done,2,\ntrial,1,0,done,3,\ntrial.1,0,0,done,4,\n"
+	g.Runs(t, "", "jobs", "--sort", "loss", "--format", "csv", "trial*").Wants(t, 0, csv)
+	g.Runs(t, "", "jobs", "ls", "--sort", "loss", "--format", "csv", "trial", "trial.?", "trial*", "trial").Wants(t, 0, csv)
+	g.Runs(t, "", "jobs", "--sort", "-wd", "--format", "table {{.Name}}\t{{.Settings.wd}}", "trial", "trial-s*").Wants(t, 0, "NAME           wd\ntrial-shared   1\ntrial          0\n")
+	g.Runs(t, "", "jobs", "-q", "trial*").Wants(t, 0, "trial.1\ntrial\ntrial-shared\n")
+	g.Runs(t, "", "jobs", "-q", "--sort", "loss", "trial-p*", "trial").Wants(t, 1, "trial\n", `no job that is yours or shared matches "trial-p*"`)
+}
+
+func TestMeansAreTheSameInEachFormat(t *testing.T) {
+	g := trials(t)
+	mean := func(format string) clitest.Result {
+		return g.Runs(t, "", "jobs", "--mean", "seed", "--sort", "-loss", "--format", format, "trial*")
+	}
+	mean("table").Wants(t, 0, `NAME            wd   STATE   N   loss   loss.std
+trial.1,trial   0    done    2   3.5    0.707107
+trial-shared    1    done    1   2      -
+`)
+	mean("csv").Wants(t, 0, "NAME,wd,STATE,N,loss,loss.std\n\"trial.1,trial\",0,done,2,3.5,0.707107\ntrial-shared,1,done,1,2,\n")
+	clitest.WantWords(t, mean("json").Stdout, `"Members":["trial.1","trial"],"N":2,"IsPartial":false,"Settings":{"wd":"0"},"Metrics":{"loss":3.5},"Spreads":{"loss":0.707107}}`)
+	g.Runs(t, "", "jobs", "--mean", "seed,wd", "--format", "{{.N}} {{.Metrics.loss}}", "trial*").Wants(t, 0, "3 3\n")
+	g.Runs(t, "", "jobs", "--mean", "sed", "trial*").Wants(t, 1, "", "differ in seed, wd")
 }
 
 func TestColumnsOfOneNameAllSurvive(t *testing.T) {

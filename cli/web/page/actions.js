@@ -83,7 +83,8 @@ const retry = c => act(c, 'Queuing…', () => ask('POST', `/ddocker/queue/${c.ID
 const remove = c => actAsApproved(c, 'Removing…', 'DELETE', `/containers/${c.ID}${c.member ? '?force=1' : ''}`, async () => {
   const { Changes } = await askPlan('POST', [`/containers/${c.ID}/stop`]);
   if (Changes.length) throw new Error(`${c.Name} was not removed, because it is running or queued by now`);
-  return `Remove ${c.Name}?`;
+  const spoilsOutput = c.member?.State === 'done' && c.job.Output && c.job.Failed + c.job.Stopped > 0;
+  return `Remove ${c.Name}?` + (spoilsOutput ? ' A retry of the other members can then make no new version of the output, until this one is submitted again.' : '');
 });
 
 const buttonOf = (c, text, onclick) => h('button', { onclick, 'aria-label': `${text} ${c.Name}`, 'aria-disabled': !onclick }, text);

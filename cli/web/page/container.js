@@ -1,11 +1,12 @@
 // The page of a container that the user manages: its details, and its log or a terminal, or why it waits.
 import { containerRow } from './actions.js';
+import { download } from './api.js';
 import { details } from './details.js';
 import { h } from './dom.js';
 import { showLog } from './log.js';
 import { clock, downloadButton, empty, problem, section, sentence, since } from './parts.js';
 import { askRecords, recordSection } from './record.js';
-import { manages, recent, redraw, state, watch } from './state.js';
+import { manages, recent, redraw, state, tell, watch } from './state.js';
 import { showTerminal } from './terminal.js';
 import { explanation } from './why.js';
 
@@ -55,6 +56,7 @@ export function showContainer(name, tab, find) {
     return section('screen', title,
       [h('span.soft.grow.aside', { role: 'status' }, ended ? [sentence(ended), ' ', runs && h('button', { onclick: again }, 'Connect again')] : screen.hint),
         tab !== 'terminal' && downloadButton('Download the whole log', '/log/' + c.ID)],
+      screen.isCut && h('p.soft', 'Earlier lines are left out here. The download has them.'),
       h('div', { own: screen.element }));
   }
 
@@ -80,9 +82,22 @@ export function showContainer(name, tab, find) {
     ];
   }
 
+  // files offers any path of a member that has run, whatever has become of it. It proposes the path of the job's output.
+  function files(c) {
+    const is = c.member?.HasRun && c.ID && c.State !== 'lost' && recent('/details/' + c.ID, 30, c.State).value;
+    const onsubmit = event => {
+      event.preventDefault();
+      tell('');
+      download(`/files/${c.ID}?` + new URLSearchParams({ path: event.target.elements.path.value })).catch(error => tell(error.message));
+    };
+    const proposed = is && (is.OutputPath ?? (is.WorkingDir === '/' ? '' : is.WorkingDir));
+    return is && section('files', 'Files', null, h('form.inline', { onsubmit },
+      h('input', { name: 'path', value: proposed, required: '', placeholder: 'A file or directory', 'aria-label': 'Path in ' + c.Name }), h('button', 'Download its files')));
+  }
+
   function side(c) {
     const records = c.member && askRecords(c.job, c.member);
-    return h('div.side', records && recordSection(c.job, records), c.State !== 'lost' && details(c, records?.value?.Records?.[0]));
+    return h('div.side', files(c), records && recordSection(c.job, records), c.State !== 'lost' && details(c, records?.value?.Records?.[0]));
   }
 
   function view() {

@@ -23,7 +23,8 @@ export function historyPage() {
     const filters = h('div.buttons',
       h('select', { 'aria-label': 'Filter by user', oninput: event => change({ onlyMine: event.target.value === 'mine' }) },
         h('option', { value: 'all' }, 'All users'), h('option', { value: 'mine', selected: form.onlyMine }, 'Yours')),
-      h('input', { type: 'search', placeholder: 'Search by name', 'aria-label': 'Search jobs', oninput: event => change({ name: event.target.value.trim() }) }));
+      h('input', { type: 'search', placeholder: 'Search by name', 'aria-label': 'Search jobs', oninput: event => change({ name: event.target.value.trim() }) }),
+      h('a.button', { href: '#/compare/' + (form.name && encodeURIComponent(`*${form.name}*`)) }, 'Compare'));
     const rows = jobs?.toReversed().map(job => jobRow(state.jobs.get(job.Name) ?? job));
     const more = jobs?.length >= form.last && h('li', { key: 'more' }, h('button', { onclick: () => change({ last: form.last + pageLength }) }, 'Show more'));
     return section('jobs', 'All jobs', filters, problem(error),

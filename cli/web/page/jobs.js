@@ -12,7 +12,6 @@ const blocked = job => job.BlockedMembers ?? 0;
 const shares = job => Object.entries({ done: job.Done, failed: job.Failed, stopped: job.Stopped, running: job.Runs, waiting: job.Waits - blocked(job), blocked: blocked(job), missing: job.Missing })
   .filter(([, n]) => n > 0);
 
-export const nameMemberState = member => words[member.State];
 export const hasEnded = job => job.Waits + job.Runs === 0 && !job.MayGrow;
 
 // progress shows how many members are in each state. The bar only repeats the words.
@@ -46,7 +45,7 @@ export const askMembers = name => recent('/ddocker/jobs/' + name, 5, state.jobs.
 // askSeldom is recent() for a question to all hosts of a job, or of one member of it. After the end it asks once, and again
 // only while isPartial(answer). The address has the job's time, because a new run can take over its name.
 export function askSeldom(path, job, { member, isPartial }) {
-  const address = `${path}/${job.Name}?` + new URLSearchParams({ member: member?.Name ?? '', created: job.Created });
+  const address = path + (path.includes('?') ? '&' : '?') + new URLSearchParams({ member: member?.Name ?? '', created: job.Created });
   const isOver = member ? !['waits', 'runs'].includes(member.State) : hasEnded(job);
   const version = member ? [member.State, member.Started, member.Ended].join() : isOver && [job.Ended, shares(job)].join();
   const { value } = recent(address, Infinity, version);

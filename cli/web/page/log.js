@@ -1,5 +1,6 @@
 // A container's log as plain text, which the browser can search and read aloud.
 import { stream } from './api.js';
+import { redraw } from './state.js';
 
 const mostLines = 5000;
 const longestLine = 4000; // characters; the rest goes to the next line
@@ -14,10 +15,17 @@ export function showLog(id, ended) {
   const decoder = new TextDecoder();
   let open = '', lines = [], drawing;
 
+  function noteCut() {
+    if (log.isCut) return;
+    log.isCut = true;
+    redraw();
+  }
+
   function draw() {
     const follows = element.scrollTop + element.clientHeight >= element.scrollHeight - 24;
     last.before(...lines.map(line => Object.assign(document.createElement('div'), { textContent: plain(line) + '\n' })));
     last.textContent = plain(open);
+    if (element.childElementCount > mostLines) noteCut();
     for (let n = element.childElementCount; n > mostLines; n--) element.firstChild.remove();
     if (follows) element.scrollTop = element.scrollHeight;
     lines = [];
@@ -34,5 +42,6 @@ export function showLog(id, ended) {
     shown();
   }
 
-  return { element, hint: 'The newest lines, as they come.', close: stream('/logs/' + id, { output, ended }).close };
+  const log = { element, hint: 'The newest lines, as they come.', close: stream('/logs/' + id, { output, message: noteCut, ended }).close };
+  return log;
 }

@@ -3,6 +3,7 @@ import { takeKey } from './api.js';
 import { clusterPage } from './cluster.js';
 import { containerPage } from './container.js';
 import { createPage } from './create.js';
+import { datasetPage } from './dataset.js';
 import { h, patch } from './dom.js';
 import { drainPage } from './drain.js';
 import { historyPage } from './history.js';
@@ -12,12 +13,13 @@ import { movePage } from './move.js';
 import { foldNotices, notices } from './notices.js';
 import { overviewPage } from './overview.js';
 import { clock, empty, sentence } from './parts.js';
+import { comparePage } from './results.js';
 import { dropUnseenServices } from './services.js';
 import { follow, state, tell } from './state.js';
 import { storagePage } from './storage.js';
 
 const pages = new Map([['new', createPage], ['hosts', hostsPage], ['cluster', clusterPage], ['container', containerPage], ['job', jobPage],
-  ['jobs', historyPage], ['move', movePage], ['drain', drainPage], ['storage', storagePage]]);
+  ['jobs', historyPage], ['move', movePage], ['drain', drainPage], ['storage', storagePage], ['dataset', datasetPage], ['compare', comparePage]]);
 const main = document.querySelector('main');
 const news = document.getElementById('news');
 let page;

@@ -3,9 +3,9 @@ import { containerRow } from './actions.js';
 import { showContainer } from './container.js';
 import { h } from './dom.js';
 import { asContainer, askMembers, findMember, jobRow, mayExist } from './jobs.js';
-import { empty, facts, folder, nameState, problem, section } from './parts.js';
+import { empty, facts, folder, matchesWords, nameState, problem, section } from './parts.js';
 import { askRecords, recordSection } from './record.js';
-import { showResults } from './results.js';
+import { compareLink, showResults } from './results.js';
 import { readsJob, redraw, state } from './state.js';
 import { explainWork } from './why.js';
 
@@ -18,15 +18,15 @@ export function jobPage(name = 'without a name', memberName, tab) {
   // outcome is for those who may read the members' logs. The ranks of a job on several hosts are not compared.
   function outcome(job) {
     const { table, plot } = job.Nodes ? {} : results(job);
-    return [table, h('div', { key: 'outcome', class: plot && 'pair reversed' }, plot, recordSection(job, askRecords(job)))];
+    return [table, h('p', compareLink(job)), h('div', { key: 'outcome', class: plot && 'pair reversed' }, plot, recordSection(job, askRecords(job)))];
   }
 
   function list(job, members) {
     const oninput = event => {
-      filter = event.target.value.toLowerCase();
+      filter = event.target.value;
       redraw();
     };
-    const matches = c => filter.split(' ').every(word => facts(c.Name, nameState(c.State), c.member.Values, c.member.Host, c.member.Why, c.LastLine).toLowerCase().includes(word));
+    const matches = c => matchesWords(facts(c.Name, nameState(c.State), c.member.Values, c.member.Host, c.member.Why, c.LastLine), filter);
     const rows = members.map(member => asContainer(job, member)).filter(matches);
     const notable = new Set(rows.filter(c => ['runs', 'failed'].includes(c.member.State)).slice(0, shortList));
     return section('members', 'Members', h('input', { type: 'search', placeholder: 'Filter: failed, lr=0.1…', 'aria-label': 'Filter', oninput }),
@@ -44,7 +44,7 @@ export function jobPage(name = 'without a name', memberName, tab) {
     const privacy = empty(`The logs, results and files of ${name} are private. ${job.User} can share them with "ddocker jobs share ${name}".`);
     if (!one) return [problem(error), h('ul.rows.panel', jobRow(job, { opens: false })), readsJob(value) ? outcome(value) : privacy, list(job, value.Members)];
     shown ??= showContainer(one, tab, () => findMember(name, one));
-    return [problem(error), isSweep && h('p', h('a', { href: '#/job/' + name }, 'All members of ' + name)),
+    return [problem(error), h('p', isSweep ? h('a', { href: '#/job/' + name }, 'All members of ' + name) : compareLink(job)),
       explainWork(value.Members.find(m => m.Name === one)), shown.view()];
   }
 

@@ -38,6 +38,15 @@ export const until = time => time && (minutesSince(time) > 0 ? 'past its time li
 export const room = time => (!time ? 'time unknown' : minutesSince(time) > -1 ? 'soon' : 'about ' + clock(time));
 export const facts = (...list) => list.filter(one => one && one !== '-').join(' · ');
 
+// matchesWords reports whether a text has all words of a filter. A number or a NAME=VALUE must be there whole: lr=0.1 is not lr=0.15.
+export function matchesWords(text, filter) {
+  const lower = text.toLowerCase();
+  return filter.toLowerCase().split(' ').every(word => {
+    if (/.=./.test(word)) return lower.split(' ').includes(word);
+    return /^-?[\d.]+(e-?\d+)?$/.test(word) ? lower.split(/[\s=,]/).includes(word) : lower.includes(word);
+  });
+}
+
 // hue is a user's colour. It only decorates: the name stands beside it. Green is kept for what is free.
 export function hue(user = '') {
   const hues = [25, 285, 190, 335, 42, 260, 5, 310];
@@ -67,7 +76,7 @@ export const section = (id, title, aside, ...body) =>
 export const empty = (...text) => h('p.empty', text);
 export const problem = text => text && h('p.problem', sentence(text));
 export const entry = (title, ...body) => h('div', h('dt', title), h('dd', body));
-export const downloadButton = (text, path) => h('button', { onclick: () => download(path).catch(error => tell(error.message)) }, text);
+export const downloadButton = (text, path, label) => h('button', { onclick: () => download(path).catch(error => tell(error.message)), 'aria-label': label }, text);
 export const bar = (part, whole) => h('span.bar', { vars: { part: whole > 0 ? part / whole : 0 } });
 
 // folder returns a function that shows the first rows of a list, those for which always is true, and a button

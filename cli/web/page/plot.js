@@ -74,16 +74,17 @@ export function plot(rows, x, y) {
   if (points.length === 0) return empty(`No member has a finite ${y.title}.`);
   const [across, up] = [valueAxis(points.map(x.textOf), x), numberAxis(sortNumbers(points.map(y.textOf)))];
 
-  const describe = row => `${row.Name}: ${y.title} ${y.textOf(row)} at ${row.Values.map(({ Name, Value }) => `${Name}=${Value}`).join(' ')}`;
+  const describe = row => `${row.Name}: ${y.title} ${y.textOf(row)} at ${row.settings}`;
   // The table has the same links for the keyboard.
   const point = row => h('a', { key: row.Name, href: row.href, tabindex: -1, 'aria-label': describe(row) }, h('title', describe(row)),
-    h('circle', { cx: across.place(x.textOf(row)) + '%', cy: 100 - up.place(y.textOf(row)) + '%', r: points.length > 100 ? 2.5 : 4.5, class: row.state !== 'done' && 'unfinished' }));
+    h('circle', { cx: across.place(x.textOf(row)) + '%', cy: 100 - up.place(y.textOf(row)) + '%', r: points.length > 100 ? 2.5 : 4.5, class: !row.IsDone && 'unfinished' }));
   const title = (column, axis) => column.title + (axis.isLog ? ' (log scale)' : '');
 
-  const ranked = points.toSorted((a, b) => numberOf(a) - numberOf(b));
-  const extreme = (word, row) => h('span', `${word}: `, h('a', { href: row.href, title: describe(row) }, row.Name), ` (${+numberOf(row).toPrecision(5)})`);
-  const notes = facts(points.some(row => row.state !== 'done') && 'Rings are members that are not done',
-    points.length < rows.length && `${count(rows.length - points.length, 'member')} without a finite ${y.title}`);
+  // What is not done has no final number, so it is the lowest or highest only if nothing is done.
+  const ranked = points.filter(row => row.IsDone || !points.some(other => other.IsDone)).sort((a, b) => numberOf(a) - numberOf(b));
+  const extreme = (word, row) => h('span', `${word}: `, h('a', { href: row.href, title: describe(row) }, row.Name), ` (${y.shortOf(row)}${row.IsDone ? '' : ', ' + row.state})`);
+  const notes = facts(points.some(row => !row.IsDone) && 'Rings are not done, and rank only if nothing is',
+    points.length < rows.length && `${count(rows.length - points.length, 'row')} without a finite ${y.title}${rows.every(row => x.textOf(row) !== undefined) ? '' : ' or ' + x.title}`);
   return h('div.panel',
     h('div.plot', h('p.soft', title(y, up)),
       h('svg', { role: 'group', 'aria-label': `${y.title} against ${x.title}`, class: across.isSlanted && 'slanted' },

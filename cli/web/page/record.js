@@ -1,4 +1,5 @@
 // What has made the results of a member, or of all members of a job, and the job's output.
+import { hasFiles, nameVersion } from './dataset.js';
 import { copyable, quote } from './details.js';
 import { h } from './dom.js';
 import { askSeldom } from './jobs.js';
@@ -7,7 +8,7 @@ import { byName, recent } from './state.js';
 
 const fewKinds = 4; // of a fact in which members differ
 
-export const askRecords = (job, member) => askSeldom('/records', job, { member, isPartial: answer => answer.Problem });
+export const askRecords = (job, member) => askSeldom(`/records/${job.Name}`, job, { member, isPartial: answer => answer.Problem });
 
 const distinct = list => [...new Set(list.filter(Boolean))];
 const few = list => (list.length > fewKinds ? [...list.slice(0, fewKinds - 1), `and ${list.length - fewKinds + 1} more`] : list);
@@ -58,6 +59,12 @@ function findVersion({ Name, User, Output }) {
   return named?.find(d => d.job === Name) ?? named?.find(d => d.owner === User);
 }
 
+// findEarlier returns the newest version with files that a job has made before its present output, which has none.
+function findEarlier({ Name, User, Output }) {
+  const isOfJob = d => d.job === Name && d.owner === User && d.name === Output.Dataset.split('@')[0] && hasFiles(d);
+  return recent('/ddocker/datasets', 300, Output.Dataset).value?.filter(isOfJob).sort((a, b) => a.version - b.version).at(-1);
+}
+
 // omission names what an output lacks. The agent sends only the first paths.
 function omission(title, { count: all = 0, paths = [] } = {}) {
   const named = paths.slice(0, fewKinds);
@@ -66,13 +73,14 @@ function omission(title, { count: all = 0, paths = [] } = {}) {
 
 function output(job) {
   const { Dataset, State, Partial, Members = 0, Size, Down, Failure, Omitted, LeftOut, Lacking, StoppedMembers, Uncollected } = job.Output;
-  const version = State === 'ready' && findVersion(job);
+  const version = State === 'ready' && findVersion(job), earlier = State !== 'ready' && findEarlier(job);
   return entry('Output', h('p', Dataset, ' ', badge(Partial ? 'partial' : State)), problem(Failure),
     h('p.soft', facts(State === 'pending' && 'made when all members have ended', Down && 'waits for hosts that are down: ' + Down.join(', '),
       version && `${count(version.files, 'file')}, ${size(version.bytes)}`, State === 'ready' && Members < Size && `only ${Members} of ${Size} members`,
       StoppedMembers && 'with ' + count(StoppedMembers, 'stopped member'), Uncollected && `without ${count(Uncollected, 'stopped member')}: see "ddocker jobs ${job.Name}"`)),
     omission('Left out as credentials', Omitted), omission('Left out, because a dataset cannot hold them', LeftOut), omission("Members without the output's path", Lacking),
-    version && downloadButton(Partial ? 'Download the partial output' : 'Download the output', '/dataset/' + encodeURIComponent((version.owner ? version.owner + '/' : '') + Dataset)));
+    version && downloadButton(`Download the ${Partial ? 'partial ' : ''}output${Size > 1 ? ' of the whole job' : ''}`, '/dataset/' + nameVersion(version)),
+    earlier && downloadButton(`Download the earlier version ${earlier.name}@${earlier.version}`, '/dataset/' + nameVersion(earlier)));
 }
 
 // recordSection takes the answer of askRecords. What members share is shown once.

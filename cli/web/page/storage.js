@@ -2,7 +2,7 @@
 import { ask } from './api.js';
 import { diskRow } from './disks.js';
 import { h } from './dom.js';
-import { badge, clock, count, empty, facts, person, problem, section, since, size, sum } from './parts.js';
+import { addressOf, badge, clock, count, empty, facts, person, problem, section, since, size, sum } from './parts.js';
 import { approve, askPlan, sealed } from './plan.js';
 import { manages, redraw, state, tell } from './state.js';
 
@@ -98,10 +98,17 @@ function chooseVersion(item) {
     [0, ...item.Versions].map(value => h('option', { key: value, value, selected: value === (item.chosen ?? 0) }, value ? 'Version ' + value : 'All versions')));
 }
 
+// nameItem links an item to its page, if it has one.
+function nameItem({ Kind, Name, Owner, Project, Sizes }) {
+  const container = Kind === 'container' && addressOf({ Name, Owner }, { Name: Object.keys(Sizes)[0] });
+  const href = ['job', 'dataset'].includes(Kind) ? `#/${Kind}/${Name}` : container;
+  return href ? h('a.name', { href }, Name) : h('b', Project || Name);
+}
+
 function itemRow({ item, bytes }) {
   const label = `Remove ${item.Kind} ${item.Name}`;
   return h('li', { key: item.Kind + item.ID, 'data-item': `${item.Kind} ${item.Name}` },
-    h('div.grow', h('b', item.Project || item.Name), ' ', badge(item.Project ? 'environment' : item.Kind), ' ', state.now.Admin && (item.Owner ? person(item.Owner) : badge('no owner')),
+    h('div.grow', nameItem(item), ' ', badge(item.Project ? 'environment' : item.Kind), ' ', state.now.Admin && (item.Owner ? person(item.Owner) : badge('no owner')),
       h('p.soft', facts(item.Project && item.Name, describeVersions(item), hostsOf(item), describeAge(item), item.Shared && `shares another ${size(item.Shared)}`,
         item.NeededBy && 'needed by ' + item.NeededBy, item.SharedWith && 'shares layers with ' + item.SharedWith)),
       chooseVersion(item)),
