@@ -155,6 +155,16 @@ func (l *Ledger) siftCandidates(c *Reserve, eligible *Eligibility) (startable, q
 // capacity without the places that resting placements had, those stay free for them. The grant is nil
 // if there is no free capacity; noFit then gets what the nodes lack, and overLimit is set if a node was passed over for the hard limit.
 func (l *Ledger) allocate(c *Reserve, nodes []*Node, noFit *sched.NoFit, now time.Time) (on *Node, replaces string, grant *sched.Grant, overLimit *Refusal) {
+	// Those ahead only take capacity away. So the members of a sweep, which will wait anyway, need not each have the queue ordered.
+	hasCapacity := func(n *Node) bool {
+		host, _ := l.vacated(n, c)
+		_, fits := sched.Fit(host, &c.Request)
+		return fits
+	}
+	if c.Wait && !slices.ContainsFunc(nodes, hasCapacity) {
+		return nil, "", nil, nil
+	}
+
 	before := l.aheadOf("", now)
 	draft, reserved := c.Draft(), l.ReservedHosts()
 	for _, sparing := range []bool{true, false} {
