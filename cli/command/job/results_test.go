@@ -214,3 +214,15 @@ func TestAFollowedSubmitNamesReadOnlyData(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+func TestATerminalKeepsTheSortedMeanWithItsSpread(t *testing.T) {
+	var members []protocol.Member
+	for seed := range 30 {
+		members = append(members, doneWith(fmt.Sprint("seed=", seed), fmt.Sprintf("a=%[1]d b=%[1]d c=%[1]d d=%[1]d loss=%[1]d", seed)))
+		members[seed].ID = "c"
+	}
+	g := sweepOf(t, members...)
+	g.HandleFunc("/containers/{name}/json", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"Config":{"Cmd":["train"]}}`) })
+	got := g.ShowsOnTerminal(t, "jobs", "--mean", "seed", "--sort", "loss", "lr")
+	clitest.WantWords(t, strings.Join(strings.Fields(got), " "), "loss loss.std", "done 30 14.5 8.8034", "Too narrow for")
+}
