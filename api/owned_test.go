@@ -52,7 +52,8 @@ func containerRoutes() map[string]reach {
 
 		// These leave mounts out, or lead to a start only by the routes above. The test sees that none starts the container.
 		"GET /containers/{}/json": nothing, "GET /containers/{}/top": nothing, "GET /containers/{}/stats": nothing,
-		"GET /containers/{}/changes": nothing, "GET /containers/{}/export": nothing, "GET /containers/{}/logs": nothing,
+		"GET " + protocol.PathMemberCode: nothing,
+		"GET /containers/{}/changes":     nothing, "GET /containers/{}/export": nothing, "GET /containers/{}/logs": nothing,
 		"POST /commit": nothing, "POST /containers/{}/update": nothing, "POST /containers/{}/rename": nothing,
 		"POST /containers/{}/stop": nothing, "POST /containers/{}/kill": nothing, "POST /containers/{}/wait": nothing,
 		"POST /containers/{}/pause": nothing, "POST /containers/{}/unpause": nothing, "POST /containers/{}/resize": nothing,
