@@ -21,11 +21,17 @@ type MemberRun struct {
 	Host           string        `json:",omitempty"`
 	GPUs           []string      `json:",omitempty"` // the model of each
 	Inputs         []RecordInput `json:",omitempty"`
-	// Sources has for the path of each input that still exists how the caller names that version, such as ann/mnist@2.
-	Sources   map[string]string `json:",omitempty"`
-	User      string            `json:",omitempty"` // its owner at that time
-	Resources RunResources      `json:",omitzero"`
-	IsResized bool              `json:",omitempty"` // since its submit
+	User           string        `json:",omitempty"` // its owner at that time
+	Resources      RunResources  `json:",omitzero"`
+
+	// The rest is for a submit like it. Sources has for the path of each input that still exists the entry of [LabelData] with
+	// which the caller gets the same mount.
+	Sources map[string]string `json:",omitempty"`
+	// Resized has the flags for its present size if it has got another. TimeLimit is its present one, in seconds.
+	Resized   []Flag `json:",omitempty"`
+	TimeLimit int64  `json:",omitempty"`
+	// HasNextCode says that it has got code with which it has not been started yet.
+	HasNextCode bool `json:",omitempty"`
 }
 
 // RunResources are what a run has asked for, beside its GPUs. Zero means no limit, or no share.

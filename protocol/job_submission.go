@@ -15,7 +15,7 @@ type Submission struct {
 	// Flags are in their order. Those that name files are replaced by what the files have said.
 	Flags   []Flag   `json:",omitempty"`
 	Command []string `json:",omitempty"`
-	// Columns are the names whose values came from --runs. Switches are those whose empty values leave no argument.
+	// Columns are the swept names, if only the members have the values. Switches are those whose empty values leave no argument.
 	Columns  []string `json:",omitempty"`
 	Switches []string `json:",omitempty"`
 	// ImportDirs are the directories of the code that were put into PYTHONPATH.
@@ -54,14 +54,29 @@ var onlySwept = regexp.MustCompile(`^[^=]+=\{[A-Za-z_][A-Za-z0-9_.-]*\}$`)
 // HideValues takes out what the reader of a shared job may not read: the values of variables and of drivers' options.
 func (s *Submission) HideValues() {
 	for i, f := range s.Flags {
-		switch name, _, hasValue := strings.Cut(f.Value, "="); {
-		case f.Name == "env" && hasValue && !onlySwept.MatchString(f.Value):
-			s.Flags[i] = Flag{Name: f.Name, Value: name + "=" + HiddenValue, IsHidden: true}
+		switch {
+		case f.Name == "env" && !onlySwept.MatchString(f.Value):
+			s.Flags[i] = Flag{Name: f.Name, Value: HideValue(f.Value), IsHidden: HideValue(f.Value) != f.Value}
 		case f.Name == "log-opt", f.Name == "mount" && strings.Contains(f.Value, "volume-opt"):
 			s.Flags[i] = Flag{Name: f.Name, Value: HiddenValue, IsHidden: true}
 		}
 	}
 }
+
+// HideValue returns NAME=VALUE with [HiddenValue] for its value, unless that is empty. A name alone is hidden if it has
+// small letters: "-e $TOKEN" gives the value as the name.
+func HideValue(variable string) string {
+	switch name, value, assigned := strings.Cut(variable, "="); {
+	case value != "":
+		return name + "=" + HiddenValue
+	case !assigned && name != strings.ToUpper(name):
+		return HiddenValue
+	}
+	return variable
+}
+
+// ShortestSecret is the length from which a secret's value is also looked for in other places. Shorter ones occur there by chance.
+const ShortestSecret = 8
 
 // secretWord matches the words that end the names of variables which usually hold a secret.
 var secretWord = regexp.MustCompile(`(?i)TOKEN|KEY|SECRET|PASSWORD|PASSWD`)

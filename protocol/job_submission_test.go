@@ -31,10 +31,11 @@ func TestAColleagueGetsNoValueOfASubmissionThatMayBeAPassword(t *testing.T) {
 	s := protocol.Submission{Flags: []protocol.Flag{
 		{Name: "env", Value: "A=marker"}, {Name: "env", Value: "B=marker/{seed}"}, {Name: "log-opt", Value: "token=marker"},
 		{Name: "mount", Value: "dst=/d,volume-opt=o=password=marker"}, {Name: "env", Value: "SEED={seed}"}, {Name: "gpus", Value: "2"},
+		{Name: "env", Value: "hf_marker"}, {Name: "env", Value: "EMPTY="},
 	}}
 	s.HideValues()
 
-	if text := s.Variable(); strings.Contains(text, "marker") || s.Flags[4].IsHidden || s.Flags[5].IsHidden {
+	if text := s.Variable(); strings.Contains(text, "marker") || s.Flags[4].IsHidden || s.Flags[5].IsHidden || s.Flags[7].IsHidden {
 		t.Error(text)
 	}
 }

@@ -182,6 +182,11 @@ func QuotaThousandths(quota, period int64) int64 {
 	return (quota*Core + period - 1) / period
 }
 
+// CountCores returns how many cores the request asks for, or 0 for any.
+func (r *Request) CountCores() float64 {
+	return max(float64(r.MilliCPU)/1000, float64(r.Cores.Count()))
+}
+
 // anything describes a request that asks for nothing in particular.
 const anything = "a container"
 

@@ -70,7 +70,7 @@ func hideValues(inspection []byte) []byte {
 			submission.HideValues()
 			return submission.Variable()
 		}
-		return wire.HideValue(variable)
+		return protocol.HideValue(variable)
 	})
 }
 

@@ -62,25 +62,6 @@ func (a *Explainer) inspectJob(w http.ResponseWriter, c *fleet.Call) error {
 	return nil
 }
 
-func describeRun(l *ledger.Ledger, p *ledger.Placement, reader string) *protocol.MemberRun {
-	setup := l.SetupOf(p)
-	run := &protocol.MemberRun{
-		Submitted: p.Created, Image: p.Image, ImageID: p.ImageID, Host: setup.Host, GPUs: setup.GPUs, Inputs: setup.Inputs,
-		User: setup.Owner, Resources: setup.Resources, IsResized: p.WasResized(), Sources: map[string]string{},
-	}
-
-	for i, id := range setup.Versions {
-		if d := l.Dataset(id); d != nil && !d.Removed {
-			ref := protocol.DatasetRef{Name: d.Name, Version: d.Number}
-			if d.Owner != reader {
-				ref.Owner = d.Owner
-			}
-			run.Sources[setup.Inputs[i].Path] = ref.String()
-		}
-	}
-	return run
-}
-
 // jobsView is the jobs as one reader sees them. It is valid as long as its ledger does not change.
 type jobsView struct {
 	ledger    *ledger.Ledger

@@ -98,7 +98,7 @@ func (l *Layer) readVersion(name string, e entry) (version, error) {
 		return version{}, err
 	}
 
-	// The modes are git's, so that "git apply" takes the diff.
+	// The modes are git's, so that patch and git take the diff.
 	v := version{name: quotePath(name), mode: "100644"}
 	switch {
 	case h.Typeflag == tar.TypeSymlink:

@@ -17,10 +17,6 @@ func SecretNames(label string) []string {
 // MaxSecrets is the most names in types.LabelSecrets.
 const MaxSecrets = 256
 
-// ShortestSecret is the length from which a secret's value is also looked for in other places. Shorter
-// ones occur there by chance.
-const ShortestSecret = 8
-
 // LabelEmptied has the time at which a container was recreated without the secrets of a former owner.
 const LabelEmptied = "ddocker.secrets.emptied"
 
@@ -46,7 +42,7 @@ func (s Secrets) Replace(with string) []string {
 	names := s.Names()
 	var values []string
 	for _, variable := range s.Env {
-		if name, value, _ := strings.Cut(variable, "="); slices.Contains(names, name) && len(value) >= ShortestSecret {
+		if name, value, _ := strings.Cut(variable, "="); slices.Contains(names, name) && len(value) >= protocol.ShortestSecret {
 			values = append(values, value)
 		}
 	}

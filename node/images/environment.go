@@ -91,7 +91,7 @@ func (s secrets) completeLabel() string {
 
 // occurIn reports whether a text contains the value of a secret.
 func (s secrets) occurIn(text string) bool {
-	return slices.ContainsFunc(s.values, func(value string) bool { return len(value) >= engine.ShortestSecret && strings.Contains(text, value) })
+	return slices.ContainsFunc(s.values, func(value string) bool { return len(value) >= protocol.ShortestSecret && strings.Contains(text, value) })
 }
 
 // cover reports whether a variable is a secret, or has the value of one in it.

@@ -102,9 +102,13 @@ func (o *CreateOptions) ChooseImage(ctx context.Context, cluster *apiclient.Conn
 	name, id := submitted.Name, submitted.ID
 	if keepsEnvironment {
 		name, id = submitted.Environment, ""
+		if !e.hasCode() {
+			id = run.ImageID
+		}
 		o.copyLabels(protocol.LabelPackagesBase, protocol.LabelPackagesFile)
 	}
-	if o.Image, err = pinImage(ctx, cluster, name, id); errdefs.IsNotFound(err) {
+	o.Image, err = pinImage(ctx, cluster, name, id)
+	if errdefs.IsNotFound(err) {
 		return fmt.Errorf("%s has run on a version of image %s that the cluster no longer has: choose another with --image", e.Member.Name, name)
 	}
 	return err

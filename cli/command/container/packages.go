@@ -67,7 +67,12 @@ func (o *CreateOptions) readPackages(ctx context.Context, a *command.App, tree *
 		}
 	}
 
-	if flag.path = packages.FindBelow(root, file); flag.path != "" && len(choices) > 0 {
+	// The code of an earlier job was sent from where the user is now, if from anywhere on this machine.
+	flag.path = packages.FindBelow(root, file)
+	if o.Earlier.givesCode() {
+		flag.path = packages.FindBelow(".", file)
+	}
+	if flag.path != "" && len(choices) > 0 {
 		flag.path += "[" + strings.Join(choices, ",") + "]"
 	}
 	if whole, err := filepath.Abs(root); err == nil { // otherwise lists show only the file

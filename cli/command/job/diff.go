@@ -53,7 +53,7 @@ func newJobsDiff(a *command.App) *cobra.Command {
 		Long: "Compare two runs: their commands, flags, variables, versions of datasets and packages, and results. " +
 			"Then compare the code that was sent, as a unified diff. NAME is a job or a member, also an archived one or a colleague's shared one.\n\n" +
 			"The exit code is 0 whether or not they differ.",
-		Example:           "  ddocker jobs diff trial.3 trial\n  ddocker jobs diff lr-1 lr-4\n  ddocker jobs diff trial trial.3 | git apply",
+		Example:           "  ddocker jobs diff trial.3 trial\n  ddocker jobs diff lr-1 lr-4\n  ddocker jobs diff trial trial.3 | patch -p1",
 		ValidArgsFunction: completion.Names(a, 2, jobNames),
 		RunE: func(c *cobra.Command, names []string) error {
 			if err := syntax.Arguments(2, 2)(c, names); err != nil {
@@ -119,7 +119,7 @@ func listFacts(run *pastRun, records []protocol.Record) map[fact]string {
 	if run.submission != nil {
 		for _, f := range run.submission.Flags {
 			// The records have what these flags have given to the members.
-			if !slices.Contains([]string{"env", "each", "data", "workdir", "entrypoint", "cpus", "memory"}, f.Name) {
+			if !slices.Contains([]string{"env", "each", "data", "workdir", "cpus", "memory"}, f.Name) {
 				add("flag", "--"+f.Name, f.Value)
 			}
 		}
@@ -213,7 +213,7 @@ func diffRuns(ctx context.Context, cluster *apiclient.Connection, fromName, toNa
 		isHidden := strings.Contains(was, protocol.HiddenValue) || strings.Contains(is, protocol.HiddenValue)
 		switch {
 		case !hasFlags && (key.Kind == "flag" || key.Kind == "variable"):
-		case had && has && isHidden && was == is:
+		case had && has && isHidden:
 			d.Unknown = append(d.Unknown, key.String()+", which is hidden")
 		case had != has || was != is:
 			d.Changes = append(d.Changes, change{key, pointIf(had, was), pointIf(has, is)})

@@ -140,6 +140,7 @@ func sendTree(ctx context.Context, a *command.App, cluster *apiclient.Connection
 		if err != nil {
 			return "", err
 		} else if hasChanged {
+			fmt.Fprintf(a.Stderr, "%s has changed, so job %s gets other packages.\n", console.OneLine(labels[protocol.LabelPackagesFile]), job.Name)
 			packages = filepath.Join(tree.Root, labels[protocol.LabelPackagesFile])
 		}
 	}
@@ -181,10 +182,13 @@ func sendWithPackages(ctx context.Context, a *command.App, cluster *apiclient.Co
 	if tree != nil {
 		err = errors.Join(err, c.Flags().Set("code", tree.Root), c.Flags().Set("yes", strconv.FormatBool(tree.Confirmed)))
 	} else {
-		run.job.Members = slices.DeleteFunc(run.job.Members, func(m protocol.Member) bool { return m.Run.Image != job.Code })
-		if len(run.job.Members) == 0 {
+		// Those that get the packages must all have the same code, which they then keep.
+		given := job.ListMembers(protocol.JobWaits, protocol.JobFailed, protocol.JobStopped)
+		run.job.Members = slices.DeleteFunc(run.job.Members, func(m protocol.Member) bool { return !slices.Contains(given, m.Name) })
+		if slices.ContainsFunc(run.job.Members, func(m protocol.Member) bool { return m.Run.HasNextCode }) {
 			return "", fmt.Errorf("job %s has got new code that has not run yet: add --code", job.Name)
 		}
+		err = errors.Join(err, run.checkSameCode("retry them one by one, or add --code"))
 		err = errors.Join(err, run.inspect(ctx, cluster))
 	}
 	if err != nil {

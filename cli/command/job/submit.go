@@ -361,7 +361,7 @@ func (o *submitOptions) memberRequest(p batch.Point) client.ContainerCreateOptio
 	request.Name = o.memberName(p)
 	request.Config, request.HostConfig = o.template().Fill(p)
 	request.Config.Env = append(request.Config.Env, o.array.Variables(p, request.Config.Env)...)
-	request.Config.Env = append(request.Config.Env, o.encodeSubmission())
+	request.Config.Env = append(request.Config.Env, o.encodeSubmission(p))
 	labels := request.Config.Labels
 	o.like.pinData(labels)
 	if labels[protocol.LabelJob] = o.Name; p.Index > 0 {

@@ -10,14 +10,15 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"ddocker/cli/command/job/batch"
 	"ddocker/protocol"
 )
 
 const (
 	// maxSubmission is the longest submission that members keep, in bytes. Linux starts no program with a variable over 128 KiB.
 	maxSubmission = 100 << 10
-	// shortestSecret is the length from which a secret is looked for in other words. Shorter ones occur there by chance.
-	shortestSecret = 8
+	// maxLists is how many bytes of --each it has. Every member repeats them, and the members' own values can stand for longer lists.
+	maxLists = 1 << 10
 )
 
 // unkeptFlags are about one submit, or name what the record has. Files of variables and labels are kept as what they have said.
@@ -80,7 +81,9 @@ func (o *submitOptions) noteSubmission() {
 			add("label", key+"="+labels[key])
 		}
 	}
-	add("each", o.each...)
+	if !o.hasLongLists() {
+		add("each", o.each...)
+	}
 	add("env", o.ListTypedVariables()...)
 
 	o.submission = protocol.Submission{Flags: flags}
@@ -109,7 +112,7 @@ func markSecret(name string) string { return "${secret:" + name + "}" }
 func (o *submitOptions) markSecrets(text string) string {
 	secrets := slices.DeleteFunc(slices.Clone(o.Request.Config.Env), func(variable string) bool {
 		name, value, _ := strings.Cut(variable, "=")
-		return len(value) < shortestSecret || !slices.Contains(o.secretNames(), name)
+		return len(value) < protocol.ShortestSecret || !slices.Contains(o.secretNames(), name)
 	})
 	for _, secret := range secrets {
 		name, value, _ := strings.Cut(secret, "=")
@@ -118,12 +121,14 @@ func (o *submitOptions) markSecrets(text string) string {
 	return text
 }
 
-// encodeSubmission returns the variable that each member gets.
-func (o *submitOptions) encodeSubmission() string {
+func (o *submitOptions) hasLongLists() bool { return len(strings.Join(o.each, "")) > maxLists }
+
+// encodeSubmission returns the variable that a member gets.
+func (o *submitOptions) encodeSubmission(p batch.Point) string {
 	s := o.submission
 	s.Switches, s.ImportDirs = o.switches, o.ImportDirs
-	if len(o.runs) > 0 {
-		s.Columns = o.runs[0].Names
+	if len(o.runs) > 0 || o.hasLongLists() {
+		s.Columns = p.Names
 	}
 
 	if variable := s.Variable(); len(variable) <= maxSubmission {

@@ -1,13 +1,12 @@
 package job
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -28,8 +27,8 @@ type likeFlag struct {
 	run  *pastRun // nil without the flag
 	// inherited are the job's flags that the command line does not replace.
 	inherited []protocol.Flag
-	// sources has the job's versions of datasets, by NAME:PATH.
-	sources map[string]protocol.DatasetRef
+	// sources has the mounts that the members had, by the values of --data with which they asked for them.
+	sources map[string]string
 	// keepsPlace says that one member of a sweep is repeated with its own values.
 	keepsPlace bool
 }
@@ -51,7 +50,7 @@ func (o *submitOptions) takeLike(ctx context.Context, a *command.App, c *cobra.C
 		return err
 	}
 
-	if err := run.checkSameCode("name one of the members, or add --code"); err != nil && !c.Flags().Changed("code") {
+	if err := run.checkRepeatable(); err != nil && !c.Flags().Changed("code") {
 		return err
 	}
 	if image := protocol.NewRecord(&run.job, run.member, &run.config).Image; len(args) > 0 && args[0] == image {
@@ -70,7 +69,7 @@ func (o *submitOptions) takeLike(ctx context.Context, a *command.App, c *cobra.C
 	if err := o.inheritFlags(a, c, run); err != nil {
 		return err
 	}
-	if err := errors.Join(o.inheritValues(c), o.inheritData(), o.checkVolumes(ctx, cluster)); err != nil {
+	if err := errors.Join(o.inheritValues(c), o.inheritData(ctx, cluster), o.checkVolumes(ctx, cluster), o.checkForeignOutput(ctx, cluster)); err != nil {
 		return err
 	}
 	o.tellInherited(a)
@@ -136,34 +135,31 @@ func (o *submitOptions) listInherited(run *pastRun) []protocol.Flag {
 // listFlags returns the submitted flags, with the size and the time limit that "jobs update" may have given to the members.
 func (r *pastRun) listFlags() []protocol.Flag {
 	flags := slices.Clone(r.submission.Flags)
-	replace := func(name, value string, others ...string) {
-		flags = slices.DeleteFunc(flags, func(f protocol.Flag) bool { return f.Name == name || slices.Contains(others, f.Name) })
-		flags = append(flags, protocol.Flag{Name: name, Value: value})
+	drop := func(names ...string) {
+		flags = slices.DeleteFunc(flags, func(f protocol.Flag) bool { return slices.Contains(names, f.Name) })
+	}
+
+	// Of members that differ, the most generous limit and the last changed size count.
+	var limits []int64
+	var size []protocol.Flag
+	for _, m := range r.job.Members {
+		limits = append(limits, m.Run.TimeLimit)
+		if m.Run.Resized != nil {
+			size = m.Run.Resized
+		}
 	}
 
 	submitted, _ := protocol.ParseTimeLimit(r.config.Labels[protocol.LabelJobTimeLimit]) // zero without a limit
-	if limit := r.job.TimeLimit; limit > int64(submitted.Seconds()) {
-		replace("time-limit", fmt.Sprint(limit, "s"))
+	if limit := time.Duration(slices.Max(limits)) * time.Second; slices.Contains(limits, 0) {
+		drop("time-limit")
+	} else if limit != submitted {
+		drop("time-limit")
+		flags = append(flags, protocol.Flag{Name: "time-limit", Value: limit.String()})
 	}
-
-	resized := slices.DeleteFunc(slices.Clone(r.job.Members), func(m protocol.Member) bool { return !m.Run.IsResized })
-	if len(resized) == 0 {
-		return flags
+	if size != nil {
+		drop("type", "gpus", "cpus", "cpuset-cpus", "cpu-quota", "cpu-period", "memory", "memory-swap")
 	}
-	run := slices.MaxFunc(resized, func(a, b protocol.Member) int {
-		return cmp.Compare(a.Run.Resources.MemoryBytes, b.Run.Resources.MemoryBytes)
-	}).Run
-	gpus := strconv.Itoa(len(run.GPUs))
-	if models := slices.Compact(slices.Clone(run.GPUs)); len(models) == 1 {
-		gpus += ":" + models[0]
-	}
-	if run.Resources.GPUShareBytes > 0 {
-		gpus += fmt.Sprint(",share=", run.Resources.GPUShareBytes)
-	}
-	replace("gpus", gpus, "type")
-	replace("cpus", fmt.Sprint(run.Resources.Cores), "cpuset-cpus", "cpu-quota", "cpu-period")
-	replace("memory", fmt.Sprint(run.Resources.MemoryBytes), "memory-swap")
-	return flags
+	return append(flags, size...)
 }
 
 // inheritInRequest adds the job's variables and labels to the request, where files may have set them, too.
@@ -177,6 +173,7 @@ func (o *submitOptions) inheritInRequest() error {
 		case f.Name == "label" && !hasLabel:
 			config.Labels[name] = value
 		case f.Name != "env", setsVariable(config.Env, name):
+		case f.IsHidden && name == protocol.HiddenValue: // the owner has given a value as a name, which sets nothing
 		case f.IsHidden:
 			hidden = append(hidden, name)
 		default:
@@ -218,7 +215,7 @@ func (o *submitOptions) inheritValues(c *cobra.Command) error {
 	}
 
 	if lacking := job.Size() - len(job.Members); !isOne && lacking > 0 {
-		return fmt.Errorf("job %s lacks %s, whose values were only in its file of runs: give that again with --runs FILE", job.Name, console.Count(lacking, "member"))
+		return fmt.Errorf("job %s lacks %s, whose values are not recorded: give all values again with --runs FILE", job.Name, console.Count(lacking, "member"))
 	}
 	o.like.keepsPlace = isOne && len(given) == 0
 	for _, m := range job.Members {
@@ -248,53 +245,6 @@ func (o *submitOptions) inheritPlace() {
 			config.Env = append(config.Env, variable)
 		}
 	}
-}
-
-// inheritData notes the versions that the members have mounted, and refuses if one is gone.
-func (o *submitOptions) inheritData() error {
-	run := o.like.run
-	o.like.sources = map[string]protocol.DatasetRef{}
-	var gone []string
-	for _, m := range run.job.Members {
-		for _, input := range m.Run.Inputs {
-			if slices.ContainsFunc(o.typed, func(f protocol.Flag) bool {
-				return keyOf(f) == "mount "+input.Path && !slices.Contains(o.like.inherited, f)
-			}) {
-				continue
-			}
-
-			source, err := protocol.ParseDatasetRef(m.Run.Sources[input.Path])
-			if err != nil {
-				gone = append(gone, input.Dataset+" at "+input.Path)
-				continue
-			}
-			key := source.Name + ":" + input.Path
-			if other, isKnown := o.like.sources[key]; isKnown && other != source {
-				return fmt.Errorf("the members of job %s have read both %s and %s at %s: name one of the members, or choose with --data", run.job.Name, other, source, input.Path)
-			}
-			o.like.sources[key] = source
-		}
-	}
-
-	if gone = slices.Compact(slices.Sorted(slices.Values(gone))); len(gone) > 0 {
-		return fmt.Errorf("%s has read datasets that have been removed: %s. Mount others with --data NAME:PATH", run.name, console.JoinFew(fewNames, gone))
-	}
-	return nil
-}
-
-// pinData gives the mounts in a member's labels the versions of the job that is repeated.
-func (l *likeFlag) pinData(labels map[string]string) {
-	requests, err := protocol.ParseDataLabel(labels[protocol.LabelData])
-	if err != nil || len(requests) == 0 || len(l.sources) == 0 { // the create refuses an invalid label
-		return
-	}
-
-	entries := make([]string, len(requests))
-	for i, r := range requests {
-		r.Ref = cmp.Or(l.sources[r.Ref.Name+":"+r.Target], r.Ref)
-		entries[i] = r.String()
-	}
-	labels[protocol.LabelData] = strings.Join(entries, ",")
 }
 
 // tellInherited names the flags that the job gets without the user having typed them.

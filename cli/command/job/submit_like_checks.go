@@ -1,8 +1,10 @@
 package job
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -14,7 +16,7 @@ import (
 )
 
 // personalFlags would mean the caller's own files or rights, so they are not taken from a colleague's job.
-var personalFlags = []string{"volume", "mount", "volumes-from", "device", "device-cgroup-rule", "privileged", "cap-add", "security-opt", "pid", "userns"}
+var personalFlags = []string{"volume", "mount", "volumes-from", "device", "device-cgroup-rule", "privileged", "cap-add", "security-opt", "pid", "userns", "keep-credentials"}
 
 // checkForeignFlags refuses what the caller must decide herself before she runs a colleague's job. Variables are checked later.
 func (o *submitOptions) checkForeignFlags() error {
@@ -26,7 +28,8 @@ func (o *submitOptions) checkForeignFlags() error {
 	var words []string
 	hasSecret := func(text string) bool { return strings.Contains(text, strings.TrimSuffix(markSecret(""), "}")) }
 	for _, f := range o.like.inherited {
-		if f.Name != "env" && (f.IsHidden || hasSecret(f.Value) || slices.Contains(personalFlags, f.Name)) {
+		isPersonal := slices.Contains(personalFlags, f.Name) || f.Name == "label" && strings.HasPrefix(f.Value, "ddocker.")
+		if f.Name != "env" && (f.IsHidden || hasSecret(f.Value) || isPersonal) {
 			words = append(words, advice.Shell("--"+f.Name+"="+f.Value))
 		}
 	}
@@ -39,6 +42,33 @@ func (o *submitOptions) checkForeignFlags() error {
 		return fmt.Errorf("the command of job %s has a secret, and all users can read commands: give a command that reads it from its variable", run.job.Name)
 	}
 	return nil
+}
+
+// checkForeignOutput refuses a colleague's --output if it would become the latest version of one of the caller's datasets.
+func (o *submitOptions) checkForeignOutput(ctx context.Context, cluster *apiclient.Connection) error {
+	job, outputs := &o.like.run.job, listValues(o.like.inherited, "output")
+	if !job.IsForeign() || len(outputs) == 0 {
+		return nil
+	}
+
+	ref, path, err := protocol.ParseOutput(outputs[0])
+	var me protocol.Account
+	var versions []protocol.Dataset
+	if err := cmp.Or(err, cluster.Get(ctx, protocol.PathAccount, nil, &me), cluster.Get(ctx, protocol.PathDatasets, url.Values{"name": {ref.Name}}, &versions)); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(versions, func(d protocol.Dataset) bool { return d.Owner == me.User }) {
+		return fmt.Errorf("job %s of %s has the output %s, and you have a dataset of that name: choose one with --output NAME:%s", job.Name, job.User, ref.Name, path)
+	}
+	return nil
+}
+
+// checkRepeatable refuses a run whose members do not have one code.
+func (r *pastRun) checkRepeatable() error {
+	if slices.ContainsFunc(r.job.Members, func(m protocol.Member) bool { return m.State == protocol.JobWaits && m.Run.HasNextCode }) {
+		return fmt.Errorf("%s has got new code that has not run yet: repeat this once it has started, or add --code", r.name)
+	}
+	return r.checkSameCode("name one of the members, or add --code")
 }
 
 // checkVolumes refuses a job whose named volumes have been removed. The engine would make empty ones.
