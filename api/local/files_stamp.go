@@ -20,6 +20,7 @@ import (
 	"github.com/docker/docker/api/types/mount"
 
 	"ddocker/api/request"
+	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
 	"ddocker/machine/files"
 	"ddocker/protocol"
@@ -58,6 +59,12 @@ func (l *Local) addStamp(w http.ResponseWriter, r *http.Request, id string) {
 // describeFiles writes all on which the archive of the request's path depends.
 func (l *Local) describeFiles(out io.Writer, r *http.Request, id string) error {
 	ctx, at := r.Context(), path.Join("/", r.URL.Query().Get("path"))
+	// What a colleague may not read must not even be looked up. A restored volume is not yet the one that the container mounts.
+	placed := ledger.See(l.Cfg.Log, func(lg *ledger.Ledger) *ledger.Placement { return lg.PlacementOf(id) })
+	if isForColleague(ctx) || placed.NeedsRemount() {
+		return errUnsure
+	}
+
 	var in container.InspectResponse
 	if err := l.Inspect(ctx, id, &in); err != nil {
 		return err
@@ -70,7 +77,7 @@ func (l *Local) describeFiles(out io.Writer, r *http.Request, id string) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(out, in.ID, in.State.FinishedAt, isForColleague(ctx), at)
+	fmt.Fprintln(out, in.ID, in.State.FinishedAt, at)
 
 	// The innermost mount that has the path hides the others. Those below the path are read whole.
 	dirs, innermost := map[string]string{"/": own.Layer}, "/"
@@ -135,7 +142,7 @@ func checkNoLinks(dir, inside string) error {
 // Programs can write to a mapped file without changing its times.
 func (l *Local) findRestingVolume(r *http.Request, m container.MountPoint, asked []mount.Mount) (string, error) {
 	hasSubpath := func(m mount.Mount) bool { return m.VolumeOptions != nil && m.VolumeOptions.Subpath != "" }
-	if m.Type != mount.TypeVolume || slices.ContainsFunc(asked, hasSubpath) || isForColleague(r.Context()) {
+	if m.Type != mount.TypeVolume || slices.ContainsFunc(asked, hasSubpath) {
 		return "", errUnsure
 	}
 	if isAway, err := l.Files.IsPlaceholder(r.Context(), m.Name); err != nil || isAway {

@@ -72,3 +72,12 @@ func ShowsChanges(dir string) bool {
 	info, err := os.Stat(dir)
 	return err == nil && ChangeTime(info)%int64(time.Second) != 0 && isOnLocalDisk(dir)
 }
+
+// Inode returns the number of a file on its disk, or 0 on a system without one.
+func Inode(info fs.FileInfo) uint64 {
+	_, inode, _ := readInode(info)
+	return inode
+}
+
+// BootID returns a text that changes with each start of the machine, or "" if the system does not tell.
+func BootID() string { return readBootID() }

@@ -16,3 +16,8 @@ func isOnLocalDisk(file string) bool {
 	var system unix.Statfs_t
 	return unix.Statfs(file, &system) == nil && unix.ByteSliceToString(system.Fstypename[:]) == "apfs"
 }
+
+func readBootID() string {
+	id, _ := unix.Sysctl("kern.bootsessionuuid") // then it is empty
+	return id
+}

@@ -2,6 +2,7 @@ package code
 
 import (
 	"io/fs"
+	"os"
 	"slices"
 	"syscall"
 
@@ -20,4 +21,9 @@ func isOnLocalDisk(file string) bool {
 	var system unix.Statfs_t
 	local := []uint32{unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.F2FS_SUPER_MAGIC, unix.OVERLAYFS_SUPER_MAGIC, zfsMagic}
 	return unix.Statfs(file, &system) == nil && slices.Contains(local, uint32(system.Type))
+}
+
+func readBootID() string {
+	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // then it is empty
+	return string(id)
 }

@@ -8,3 +8,5 @@ import "io/fs"
 func readInode(fs.FileInfo) (device, inode uint64, changed int64) { return 0, 0, 0 }
 
 func isOnLocalDisk(string) bool { return false }
+
+func readBootID() string { return "" }

@@ -47,7 +47,7 @@ func bindFor(owner uint32, dir, at string) error {
 	holder.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags:  unix.CLONE_NEWUSER,
 		UidMappings: []syscall.SysProcIDMap{{HostID: int(owner), Size: 1}},
-		GidMappings: []syscall.SysProcIDMap{{Size: 1}},
+		GidMappings: []syscall.SysProcIDMap{{ContainerID: os.Getegid(), HostID: os.Getegid(), Size: 1}}, // the files have the agent's group
 	}
 	input, err := holder.StdinPipe()
 	if err == nil {

@@ -23,7 +23,7 @@ import (
 )
 
 // A running member has one stream of changes, which is one request in the audit log. After each of its runs comes a pass that
-// compares all content, and saves the record and the log.
+// compares all files, and saves the record and the log.
 
 // longestFetchPause bounds the pause before a member is tried again. The pause grows with the time that the member has been failing.
 const longestFetchPause = 30 * time.Second

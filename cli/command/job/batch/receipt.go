@@ -20,19 +20,22 @@ type Receipt struct {
 	Entries map[string]entryState
 	// Changed is their latest time of change, which no program can set. They have none each, because a new hard link renews it.
 	Changed int64
+	// Boot identifies the machine's start. A fetch does not wait for the disk, so a power cut can empty files and keep their times.
+	Boot string
 }
 
 // entryState has only the type of a directory, in which users may keep their own files.
 type entryState struct {
 	Mode       fs.FileMode
-	Size, Time int64 `json:",omitzero"`
+	Size, Time int64  `json:",omitzero"`
+	Inode      uint64 `json:",omitzero"` // the renaming of a directory changes no time of its files
 }
 
 func stateOf(info fs.FileInfo) entryState {
 	if info.IsDir() {
 		return entryState{Mode: fs.ModeDir}
 	}
-	return entryState{info.Mode(), info.Size(), info.ModTime().UnixNano()}
+	return entryState{info.Mode(), info.Size(), info.ModTime().UnixNano(), code.Inode(info)}
 }
 
 // NewReceipt returns an empty receipt, or nil if the directory's disk does not show every change of a file.
@@ -40,7 +43,7 @@ func NewReceipt(dir *os.Root) *Receipt {
 	if !code.ShowsChanges(dir.Name()) {
 		return nil
 	}
-	return &Receipt{Entries: map[string]entryState{}}
+	return &Receipt{Entries: map[string]entryState{}, Boot: code.BootID()}
 }
 
 // note takes an entry as it was when it had been written, or before it was read.
@@ -56,7 +59,7 @@ func (r *Receipt) note(name string, info fs.FileInfo) {
 
 // Holds reports whether all entries are as the fetch has left them in the directory of a member. R may be nil.
 func (r *Receipt) Holds(root *os.Root, member string) bool {
-	if r == nil || !code.ShowsChanges(root.Name()) {
+	if r == nil || r.Boot == "" || r.Boot != code.BootID() || !code.ShowsChanges(root.Name()) {
 		return false
 	}
 	at := newCursor(root)
