@@ -34,15 +34,22 @@ func CompareThreads(before, after map[int]engine.Thread, cpu, lasted time.Durati
 		if now.IsBlocked {
 			s.Blocked = 1
 		}
-		if was, isKnown := before[id]; isKnown && now.Ran >= was.Ran && now.Waited >= was.Waited {
+
+		// A loader may start its workers again for each epoch. Such a thread counts from zero, unless it is too old for that.
+		was, isKnown := before[id]
+		isNew := !isKnown && now.Ran+now.Waited <= lasted
+		if isGrown := isKnown && now.Ran >= was.Ran && now.Waited >= was.Waited; isGrown || isNew {
 			wanted := now.Ran - was.Ran + now.Waited - was.Waited
 			s.Ran, s.Wanted, s.Busiest = s.Ran+now.Ran-was.Ran, s.Wanted+wanted, max(s.Busiest, wanted)
 		}
 	}
 
-	// Processes that were too short for two looks count as one more thread, like a script's commands.
+	// Processes that have ended meanwhile count as one more thread, like a script's commands, if one could have done that much.
 	unseen := max(0, cpu-s.Ran)
-	s.Ran, s.Wanted, s.Busiest = s.Ran+unseen, s.Wanted+unseen, max(s.Busiest, unseen)
+	s.Ran, s.Wanted = s.Ran+unseen, s.Wanted+unseen
+	if unseen <= lasted+lasted/10 {
+		s.Busiest = max(s.Busiest, unseen)
+	}
 	return s
 }
 

@@ -117,7 +117,7 @@ func (w *workWatch) look(container string, h *holder, gpus []gpu.GPU, e Engine, 
 			continue
 		}
 		w.noteUse(container, h.shares, &gpus[at])
-		if percent, known := utilization(container, h.shares, &gpus[at]); known {
+		if percent, known := utilization(container, h.shares, &gpus[at]); known && !mayBeNeighboursWork(container, h.shares, &gpus[at]) {
 			step.gpus[i] = gpuSums{lookEvery * time.Duration(percent) / 100, lookEvery}
 		}
 	}
@@ -137,6 +137,12 @@ func (w *workWatch) look(container string, h *holder, gpus []gpu.GPU, e Engine, 
 
 func hasProcessOf(container string, g *gpu.GPU) bool {
 	return slices.ContainsFunc(g.Processes, func(p gpu.Process) bool { return p.Container == container })
+}
+
+// mayBeNeighboursWork reports whether a shared GPU works, and the driver does not tell for which of its containers.
+func mayBeNeighboursWork(container string, shares bool, g *gpu.GPU) bool {
+	isNeighbours := func(p gpu.Process) bool { return p.Container != "" && p.Container != container }
+	return shares && !g.ByProcess && g.Utilization > 0 && slices.ContainsFunc(g.Processes, isNeighbours)
 }
 
 // noteUse takes a GPU out of the unused ones unless the reading proves that the container has not used it. Drivers often

@@ -210,3 +210,19 @@ func TestShortProcessesCountAsAThread(t *testing.T) {
 		t.Errorf("the limit is %q", limit)
 	}
 }
+
+func TestWorkersThatRestartWithEachEpochLackCores(t *testing.T) {
+	main := map[int]engine.Thread{1: {Ran: time.Second}}
+	withWorkers := map[int]engine.Thread{1: main[1]}
+	for id := 2; id <= 5; id++ { // four share one core, and are three seconds old
+		withWorkers[id] = engine.Thread{Ran: 750 * time.Millisecond, Waited: 2250 * time.Millisecond}
+	}
+
+	var sums ThreadSums
+	for range minLooks {
+		sums.Add(CompareThreads(main, withWorkers, threadsEvery, threadsEvery))
+	}
+	if limit, _ := FindLimit(0.1, sums, 1); limit != protocol.LimitCores {
+		t.Errorf("the limit is %q", limit)
+	}
+}

@@ -68,7 +68,7 @@ func runStats(ctx context.Context, a *command.App, o *statsOptions) error {
 	if err != nil {
 		return err
 	}
-	watch := &usage{cluster: cluster, o: o, last: map[string]container.CPUStats{}}
+	watch := &usage{cluster: cluster, o: o, isForPerson: o.IsForPerson(a.Stdout), last: map[string]container.CPUStats{}}
 	// CPU usage is the difference between two samples.
 	if _, err := watch.rows(ctx); err != nil {
 		return err
@@ -76,7 +76,7 @@ func runStats(ctx context.Context, a *command.App, o *statsOptions) error {
 	for _, job := range watch.resting {
 		fmt.Fprintf(a.Stderr, "No member of job %s is running: see \"ddocker jobs %[1]s\".\n", job.Name)
 	}
-	if watch.hasOnlyRestingJobs() {
+	if watch.hasOnlyEndedJobs() || watch.hasOnlyRestingJobs() && o.noStream {
 		return nil
 	}
 
@@ -92,7 +92,7 @@ func runStats(ctx context.Context, a *command.App, o *statsOptions) error {
 		if err != nil {
 			return err
 		}
-		if watch.hasOnlyRestingJobs() && !slices.ContainsFunc(watch.resting, func(job protocol.Job) bool { return !job.IsAtRest() }) {
+		if watch.hasOnlyEndedJobs() {
 			return nil
 		}
 		if o.noStream || o.Format == "json" { // data is never redrawn
@@ -111,10 +111,11 @@ func runStats(ctx context.Context, a *command.App, o *statsOptions) error {
 
 // usage samples the containers' usage repeatedly.
 type usage struct {
-	cluster *apiclient.Connection
-	o       *statsOptions
-	last    map[string]container.CPUStats // the previous sample of each container, by ID
-	resting []protocol.Job                // the named jobs that had no running member at that time
+	isForPerson bool
+	cluster     *apiclient.Connection
+	o           *statsOptions
+	last        map[string]container.CPUStats // the previous sample of each container, by ID
+	resting     []protocol.Job                // the named jobs that had no running member at that time
 }
 
 func (u *usage) hasOnlyRestingJobs() bool {
@@ -196,13 +197,17 @@ func (u *usage) chosen(ctx context.Context, list []apiclient.ContainerSummary) (
 	return found, nil
 }
 
+func (u *usage) hasOnlyEndedJobs() bool {
+	return u.hasOnlyRestingJobs() && !slices.ContainsFunc(u.resting, func(job protocol.Job) bool { return !job.IsAtRest() })
+}
+
 // mayMeanJob reports whether a job of this name would go before the container that the name has found.
 func (u *usage) mayMeanJob(name string, c *apiclient.ContainerSummary) bool {
 	if table.JoinNames(c.Names) != name {
 		return name != c.ID && strings.HasPrefix(c.ID, name)
 	}
 	// Scripts keep docker's row of zeros for the only member of a job.
-	return c.Labels[protocol.LabelJob] != "" && c.State != container.StateRunning && u.o.Format == ""
+	return c.Labels[protocol.LabelJob] != "" && c.State != container.StateRunning && u.isForPerson
 }
 
 func (u *usage) chooseMembers(list []apiclient.ContainerSummary, job protocol.Job) (found []apiclient.ContainerSummary) {

@@ -3,6 +3,7 @@ package job
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/url"
 
 	"github.com/docker/docker/api/types/container"
@@ -41,12 +42,15 @@ func printBars(a *command.App, prefix string, bars protocol.Bars) {
 // showContainerBars adds its bars to the log of a container. That may end with an earlier state of one, which they overwrite.
 func showContainerBars(ctx context.Context, a *command.App, c *apiclient.Connection, name string) {
 	bars := askBars(ctx, c, name)
-	if bars.Stdout != "" {
-		fmt.Fprint(console.Raw(a.Stdout), "\r")
+	rewind := func(w io.Writer, bar string) {
+		if bar != "" && console.IsTerminal(w) {
+			fmt.Fprint(console.Raw(w), "\r\x1b[K")
+		} else if bar != "" {
+			fmt.Fprint(console.Raw(w), "\r")
+		}
 	}
-	if bars.Stderr != "" {
-		fmt.Fprint(console.Raw(a.Stderr), "\r")
-	}
+	rewind(a.Stdout, bars.Stdout)
+	rewind(a.Stderr, bars.Stderr)
 	printBars(a, "", bars)
 }
 
