@@ -20,7 +20,7 @@ func TestEveryCommandThatShowsSomethingHasAFormat(t *testing.T) {
 	// By the last word of a command: it changes something and prints at most names or progress, or it passes on a stream or a file.
 	acts := strings.Fields("activate add chown commit connect create demote disconnect edit first install kill label leave login logout pause promote prune " +
 		"rename replicate restart restore retry revoke rm rmi role rotate share snapshot start stop tag transfer-leader uninstall unpause unshare update wait")
-	passesOn := strings.Fields("attach bash build cp debug exec export fetch fish forward import load logs pull push run save ssh template web zsh")
+	passesOn := strings.Fields("attach bash build cp debug exec export fetch fish forward import load logs pull push run save skill ssh template web zsh")
 	root, seen := cli.NewRoot(&command.App{Env: command.Env{Stdout: io.Discard, Stderr: io.Discard, Getenv: func(string) string { return "" }}}), 0
 	syntax.Visit(root, func(c *cobra.Command) {
 		isGroup := c.HasSubCommands() && !c.HasLocalFlags()

@@ -2,6 +2,8 @@ package protocol
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -34,10 +36,11 @@ type MemberRun struct {
 	HasNextCode bool `json:",omitempty"`
 }
 
-// RunResources are what a run has asked for, beside its GPUs. Zero means no limit, or no share.
+// RunResources are what a run has asked for. Zero means no limit, no number of GPUs, or no share.
 type RunResources struct {
 	Cores         float64 `json:",omitempty"`
 	MemoryBytes   int64   `json:",omitempty"`
+	GPUs          int     `json:",omitempty"`
 	GPUShareBytes int64   `json:",omitempty"`
 }
 
@@ -72,6 +75,10 @@ type Record struct {
 	Resources         RunResources `json:",omitzero"`
 	// Variables are those that the submit has named. A value is [HiddenValue] if it looks like a secret, or is another user's.
 	Variables map[string]string `json:",omitempty"`
+	// HiddenSums has a digest of each value that only looks like a secret, so that a table can tell whether they differ.
+	HiddenSums map[string]string `json:"-"`
+	// Mounts are the submit's values of --volume and --mount.
+	Mounts []string `json:",omitempty"`
 	// RunSeconds is the time of all Attempts that have ended.
 	Attempts   []Attempt `json:",omitempty"`
 	RunSeconds float64   `json:",omitempty"`
@@ -123,7 +130,8 @@ func NewRecord(job *Job, m *Member, config *MemberConfig) Record {
 	var labels map[string]string
 	if config != nil {
 		labels, r.WorkingDir = config.Labels, config.WorkingDir
-		r.Command, r.Variables = config.listCommand(), config.listVariables()
+		r.Command = config.listCommand()
+		r.readSubmission(config)
 		r.readVariables(config.Env)
 	}
 
@@ -183,18 +191,30 @@ func (c *MemberConfig) listCommand() []string {
 	return words
 }
 
-// listVariables returns the variables that the user has given, without the values of secrets. It is nil only if they were not recorded.
-func (c *MemberConfig) listVariables() map[string]string {
+// readSubmission takes the variables and the mounts that the user has given. Variables stay nil if they are not recorded.
+func (r *Record) readSubmission(c *MemberConfig) {
 	submission := FindSubmission(c.Env)
 	if submission == nil {
-		return nil
+		return
 	}
 
-	variables, secrets := submission.listVariables(c.Env), c.listSecrets()
-	for name, value := range variables {
-		variables[name] = hideSecrets(value, secrets)
+	r.Variables, r.HiddenSums = map[string]string{}, map[string]string{}
+	secrets := c.listSecrets()
+	for name, value := range submission.listVariables(c.Env) {
+		value = hideSecrets(value, secrets)
+		isNamedSo := value != "" && value != HiddenValue && IsNamedAsSecret(name)
+		if isNamedSo || passwordURL.MatchString(value) {
+			value, r.HiddenSums[name] = HiddenValue, fmt.Sprintf("%x", sha256.Sum256([]byte(value)))
+		}
+		r.Variables[name] = value
 	}
-	return variables
+
+	submission.HideValues()
+	for _, f := range submission.Flags {
+		if f.Name == "volume" || f.Name == "mount" {
+			r.Mounts = append(r.Mounts, f.Value)
+		}
+	}
 }
 
 // listSecrets returns the values of the secrets, the longest first, because one may contain another.

@@ -98,19 +98,14 @@ func IsNamedAsSecret(name string) bool {
 	return secretWord.MatchString(lastWord) && !isPlural && name != "GPG_KEY"
 }
 
-// listVariables returns those of a member's variables that its submit has named. Probable secrets are hidden.
+// listVariables returns those of a member's variables that its submit has named.
 func (s *Submission) listVariables(env []string) map[string]string {
 	variables := map[string]string{}
 	for _, variable := range env {
 		name, value, _ := strings.Cut(variable, "=")
-		if !slices.ContainsFunc(s.Flags, func(f Flag) bool { return f.Name == "env" && strings.HasPrefix(f.Value, name+"=") }) {
-			continue
+		if slices.ContainsFunc(s.Flags, func(f Flag) bool { return f.Name == "env" && strings.HasPrefix(f.Value, name+"=") }) {
+			variables[name] = value
 		}
-
-		if value != "" && IsNamedAsSecret(name) || passwordURL.MatchString(value) {
-			value = HiddenValue
-		}
-		variables[name] = value
 	}
 	return variables
 }

@@ -45,12 +45,12 @@ func (a *Collector) askJob(ctx context.Context, t task) (job protocol.Job, err e
 	return job, err
 }
 
-// encodeRecord leaves out the variables, because a dataset may be shared. It cuts what is too long for a manifest, because no
+// encodeRecord leaves out the variables and the mounts, because a dataset may be shared. It cuts what is too long for a manifest, because no
 // record may cost an output.
 func encodeRecord(r protocol.Record) []byte {
 	const keptWords, keptCharacters = 32, 60
 
-	r.Variables = nil
+	r.Variables, r.Mounts = nil, nil
 	for len(r.Attempts) > 1 && len(wire.Raw(r)) > filestream.MaxRecord {
 		r.Attempts = r.Attempts[1:]
 	}

@@ -4,6 +4,7 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -31,6 +32,7 @@ type arguments struct {
 type setting struct {
 	name, value string
 	isDetached  bool
+	step        int // how many commands of a script come before its own
 }
 
 // splitCommand returns the words of a command, with those of "sh -c SCRIPT". It leaves out the swept values that are whole
@@ -69,14 +71,17 @@ func parseArguments(words []string, switches map[string]bool) (a arguments) {
 		return at < len(words) && !option.MatchString(words[at]) && !slices.Contains([]string{"--", ";", "\n", "&&", "||", "|", ">"}, words[at])
 	}
 
-	for at := 0; at < len(words); at++ {
+	for at, step := 0, 0; at < len(words); at++ {
 		parts := option.FindStringSubmatch(words[at])
 		if parts == nil {
+			if slices.Contains([]string{";", "\n", "&&", "||", "|"}, words[at]) {
+				step++
+			}
 			a.positional = append(a.positional, words[at])
 			continue
 		}
 
-		s := setting{name: parts[1] + parts[3], value: parts[2] + parts[4]}
+		s := setting{name: parts[1] + parts[3], value: parts[2] + parts[4], step: step}
 		switch {
 		case strings.Contains(words[at], "="):
 		case switches[s.name] || !isPlain(at+1):
@@ -119,7 +124,29 @@ func parseCommands(commands [][]string) []arguments {
 	for i, words := range commands {
 		all[i] = parseArguments(words, switches)
 	}
+	numberSteps(all)
 	return all
+}
+
+// numberSteps tells apart the options of one name that different commands of a script have, as lr.1 and lr.2.
+func numberSteps(all []arguments) {
+	steps := map[string]map[int]bool{}
+	for _, a := range all {
+		for _, s := range a.options {
+			if steps[s.name] == nil {
+				steps[s.name] = map[int]bool{}
+			}
+			steps[s.name][s.step] = true
+		}
+	}
+
+	for _, a := range all {
+		for i, s := range a.options {
+			if len(steps[s.name]) > 1 {
+				a.options[i].name += "." + strconv.Itoa(s.step+1)
+			}
+		}
+	}
 }
 
 func (a *arguments) has(name string) bool {

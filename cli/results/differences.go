@@ -31,7 +31,6 @@ func (t *Table) addDifferences(records []protocol.Record, values []Key) (differe
 	var unrecorded []string
 	for i, r := range t.Rows {
 		r.hidesCommand = slices.Equal(records[i].Command, []string{protocol.HiddenValue})
-		// The owner's hidden values look like secrets, which do not change results.
 		r.hidesVariables = r.Job.IsForeign() && slices.Contains(slices.Collect(maps.Values(records[i].Variables)), protocol.HiddenValue)
 		if records[i].Variables == nil && !r.lacksRecord {
 			r.hidesVariables, unrecorded = true, append(unrecorded, r.Job.Name)
@@ -129,7 +128,7 @@ func (t *Table) addSetups(records []protocol.Record) []Key {
 	for _, record := range records {
 		versions[record.Image] = listDistinct(append(versions[record.Image], record.ImageID))
 		versions[record.Environment] = listDistinct(append(versions[record.Environment], hashPackages(record.Packages)))
-		gpus[record.Job] = max(gpus[record.Job], len(record.GPUs)) // a queued member has none yet
+		gpus[record.Job] = max(gpus[record.Job], len(record.GPUs), record.Resources.GPUs) // a queued member has none yet
 	}
 	qualify := func(cell, name, version string) string {
 		if name == "" || len(versions[name]) < 2 {
@@ -142,7 +141,7 @@ func (t *Table) addSetups(records []protocol.Record) []Key {
 	for i, r := range t.Rows {
 		record := &records[i]
 		for _, name := range slices.Sorted(maps.Keys(record.Variables)) {
-			variables = r.add(variables, Key{Variable, name}, record.Variables[name])
+			variables = r.add(variables, Key{Variable, name}, record.Variables[name]+numberHidden(records, record, name))
 		}
 		for _, input := range record.Inputs {
 			inputs = r.set(inputs, Key{Input, input.Path}, input.Dataset)
@@ -153,6 +152,7 @@ func (t *Table) addSetups(records []protocol.Record) []Key {
 			{name: "PACKAGES", value: qualify(shortenHash(record.Environment), record.Environment, hashPackages(record.Packages))},
 			{name: "IMAGE", value: qualify(record.Image, record.Image, record.ImageID)},
 			{name: "WORKDIR", value: record.WorkingDir},
+			{name: "MOUNTS", value: strings.Join(record.Mounts, " ")},
 			{name: "GPUS", value: strconv.Itoa(cmp.Or(len(record.GPUs), gpus[record.Job]))},
 			{name: "NODES", value: strconv.Itoa(max(1, r.Job.Nodes))},
 			{name: "USER", value: r.Job.User},
@@ -161,6 +161,25 @@ func (t *Table) addSetups(records []protocol.Record) []Key {
 		}
 	}
 	return slices.Concat(variables, inputs, others)
+}
+
+// numberHidden returns a number for each value of a variable that only looks like a secret, such as SORT_KEY, if it has several.
+func numberHidden(records []protocol.Record, record *protocol.Record, name string) string {
+	own, isHidden := record.HiddenSums[name]
+	if !isHidden {
+		return ""
+	}
+
+	var sums []string
+	for _, other := range records {
+		if sum, has := other.HiddenSums[name]; has && !slices.Contains(sums, sum) {
+			sums = append(sums, sum)
+		}
+	}
+	if len(sums) < 2 {
+		return ""
+	}
+	return strconv.Itoa(1 + slices.Index(sums, own))
 }
 
 func hashPackages(versions map[string]string) string {

@@ -36,6 +36,9 @@ func (t *Table) fold(titles []string, describe func(protocol.JobState) string) e
 			choice := cmp.Or(strings.Join(t.ListTitles(Kind.IsSetting), ", "), "nothing that the table knows")
 			return fmt.Errorf("there is no setting %q to take the mean over: the members differ in %s", title, choice)
 		}
+		if c.Kind == Argument && len(listDistinct(listLaterWords(t.ListCells(c.Key)))) > 1 {
+			return fmt.Errorf("the numbers after the first one in the column %q differ, too, and may be other arguments: write --%s=VALUE in the commands", title, c.Name)
+		}
 		folded = append(folded, c.Key)
 	}
 
@@ -48,7 +51,7 @@ func (t *Table) fold(titles []string, describe func(protocol.JobState) string) e
 		}
 	}
 
-	t.noteAbsent()
+	t.NoteAbsent()
 	groups := groupRepeats(joinRanks(t.Rows), settings)
 	t.Rows = nil
 	for _, group := range groups {
@@ -57,6 +60,14 @@ func (t *Table) fold(titles []string, describe func(protocol.JobState) string) e
 	t.noteTwins(groups, folded)
 	t.setColumns(slices.Concat([]Key{{Kind: Name}}, settings, []Key{{Kind: State}, {Kind: Count}}, results))
 	return nil
+}
+
+func listLaterWords(cells []string) (later []string) {
+	for _, cell := range cells {
+		_, rest, _ := strings.Cut(cell, " ")
+		later = append(later, "+"+rest)
+	}
+	return later
 }
 
 // findSetting returns the setting with a name, whatever its title is.
@@ -233,8 +244,8 @@ func summarize(numbers []float64) (mean, spread string) {
 	return formatNumber(origin+shift, meanDigits), spread
 }
 
-// noteAbsent names the jobs that lack members. Their values are gone, so no row can count them.
-func (t *Table) noteAbsent() {
+// NoteAbsent names the jobs that lack members. Their values are gone, so no row can count them.
+func (t *Table) NoteAbsent() {
 	var jobs []string
 	for _, r := range t.Rows {
 		if len(r.Job.Removed)+r.Job.Missing > 0 {
@@ -242,7 +253,7 @@ func (t *Table) noteAbsent() {
 		}
 	}
 	if len(jobs) > 0 {
-		t.Notes = append(t.Notes, "the means lack the members of "+console.JoinFew(namesShown, listDistinct(jobs))+" that were removed or never submitted")
+		t.Notes = append(t.Notes, "the table lacks the members of "+console.JoinFew(namesShown, listDistinct(jobs))+" that were removed or never submitted")
 	}
 }
 

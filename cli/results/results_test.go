@@ -103,6 +103,7 @@ func TestEachArgumentThatDiffersHasAColumn(t *testing.T) {
 		{"python t.py a b out", "python t.py c out", "args", "a b", "c"},
 		{"python -u t.py", "python t.py", "u", "yes", ""},
 		{"sh|-c|prepare; python t.py --lr 1 --note 'a b'", "sh|-c|prepare; python t.py --lr 2 --note 'a  b'", "lr|note", "1|'a b'", "2|'a  b'"},
+		{"sh|-c|pre --n 5 && fit", "sh|-c|pre && fit --n 5", "n.1|n.2", "5|", "|5"},
 		{"bash run.sh -c a.yaml", "bash run.sh -c b.yaml", "c", "a.yaml", "b.yaml"},
 		{"sh|-ec|fit 1", "sh|-c|fit 2", "arg3", "1", "2"},
 		{"t --name a --loss 1", "t --name b --loss 2", "arg.name|arg.loss", "a|1", "b|2"},
@@ -198,7 +199,7 @@ func TestAMeanThatLacksMembersSaysSoAndComesLast(t *testing.T) {
 		"a-5,a-6|2|1 done, 1 without results|1|3|",
 		"a-7,a-8|3|1 done, 1 unread|1|4|",
 		"a-9,a-10|4|done|2|NaN|NaN")
-	if !strings.Contains(fmt.Sprint(table.Unread), "the results of a-8 are missing") || !strings.Contains(fmt.Sprint(table.Notes), "lack the members of a") {
+	if !strings.Contains(fmt.Sprint(table.Unread), "the results of a-8 are missing") || !strings.Contains(fmt.Sprint(table.Notes), "lacks the members of a") {
 		t.Errorf("got %v and %q", table.Unread, table.Notes)
 	}
 }
@@ -252,5 +253,39 @@ func TestRoundingKeepsDifferentNumbersApart(t *testing.T) {
 		if got := strings.Join(results.Round(strings.Fields(cells)), " "); got != want {
 			t.Errorf("%s: got %s", cells, got)
 		}
+	}
+}
+
+func TestRunsWithOtherMountsOrHiddenValuesAreNotFolded(t *testing.T) {
+	var c cluster
+	for i, name := range []string{"a", "b", "c"} {
+		c.submit(name, fmt.Sprint("t --seed ", i), "-> loss=1")
+		c.records[name].Variables["SORT_KEY"] = protocol.HiddenValue
+		c.records[name].HiddenSums, c.records[name].Mounts = map[string]string{"SORT_KEY": "one"}, []string{"old:/in"}
+	}
+	c.records["b"].HiddenSums["SORT_KEY"] = "two"
+	c.records["c"].Mounts = []string{"new:/in"}
+
+	c.want(t, "", "", "NAME|seed|SORT_KEY|MOUNTS|STATE|loss", "a|0|***1|old:/in|done|1", "b|1|***2|old:/in|done|1", "c|2|***1|new:/in|done|1")
+	if table, err := c.make("seed"); err != nil || len(table.Rows) != 3 {
+		t.Errorf("got %+v: %v", table, err)
+	}
+}
+
+func TestAMemberThatIsNotDoneIsNeverFirst(t *testing.T) {
+	var c cluster
+	job := c.submit("s", "t {lr}", "lr=1 -> loss=0.1", "lr=2 -> loss=0.5", "lr=3 -> loss=0.2")
+	job.Members[0].State, job.Members[2].State = protocol.JobFailed, protocol.JobRuns
+
+	c.want(t, "", "loss", "NAME|lr|STATE|loss", "s-2|2|done|0.5", "s-1|1|failed|0.1", "s-3|3|runs|0.2")
+}
+
+func TestAMeanDoesNotFoldTheNumberAfterASeed(t *testing.T) {
+	var c cluster
+	c.submit("a", "t --seed 1 100", "-> loss=1")
+	c.submit("b", "t --seed 2 200", "-> loss=2")
+
+	if table, err := c.make("seed"); err == nil {
+		t.Errorf("got %+v", table)
 	}
 }

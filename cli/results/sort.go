@@ -28,7 +28,8 @@ func (t *Table) Sort(by string) (Column, error) {
 }
 
 // Order returns the indexes of the rows in the order of a column. In both directions, numbers come before text, and NaN and
-// empty cells last. A mean that lacks members comes after the whole ones, because those may be its worst.
+// empty cells last. The results of a member that is not done are not final, and a mean may lack its worst members, so these
+// come after the others.
 func (t *Table) Order(k Key, isDescending bool) []int {
 	const number, partial, text, missing = 0, 1, 2, 3
 	type rank struct {
@@ -47,7 +48,7 @@ func (t *Table) Order(k Key, isDescending bool) []int {
 			ranks[i].class = missing
 		case !isNumber:
 			ranks[i] = rank{class: text, words: strings.ToLower(cell)}
-		case k.Kind.IsResult() && t.Rows[i].IsPartial:
+		case k.Kind.IsResult() && !t.Rows[i].IsDone():
 			ranks[i] = rank{class: partial, value: value}
 		default:
 			ranks[i] = rank{class: number, value: value}

@@ -49,7 +49,7 @@ func TestThePageGetsTheTableWithItsOrders(t *testing.T) {
 		return slices.Repeat([]protocol.Record{{Command: []string{"train"}}}, len(job.Members)), nil
 	}
 
-	wantAnswer(t, s, "/results?job=lr", `"Cells":["a b=c","a b=c","x"]`, `"Rounded":["0.12346","","2"],"Ascending":[0,2,1],"Descending":[2,0,1]`,
+	wantAnswer(t, s, "/results?job=lr", `"Cells":["a b=c","a b=c","x"]`, `"Rounded":["0.12346","","2"],"Ascending":[0,2,1],"Descending":[0,2,1]`,
 		`"Members":["lr-2"],"IsDone":true,"IsUnread":true`, `"Members":["lr-3"],"IsDone":false`, "the results of lr-2 are missing")
 	wantAnswer(t, s, "/results?job=lr&mean=seed", `"Cells":["1 done, 1 unread","failed"]`, `"Members":["lr-1","lr-2"],"IsDone":false`)
 	wantAnswer(t, s, "/results?job=lr&job=gone", "no such job")

@@ -59,6 +59,9 @@ func (s *Server) results(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
+	if mean == nil { // a mean has that note already
+		t.NoteAbsent()
+	}
 	shown := resultTable{Notes: t.Notes}
 	if t.Unread != nil {
 		shown.Problem = strings.ReplaceAll(t.Unread.Error(), "\n", "; ")

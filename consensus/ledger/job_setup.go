@@ -76,7 +76,7 @@ func (l *Ledger) keepOlderRun(old, next *Placement) {
 
 func (l *Ledger) describeSetup(p *Placement, grant *sched.Grant) *RunSetup {
 	setup := &RunSetup{Host: l.NodeName(p.Node), IsWhole: true, Owner: p.Owner}
-	setup.Resources = protocol.RunResources{Cores: p.Request.CountCores(), MemoryBytes: p.Request.Memory, GPUShareBytes: p.Request.Share()}
+	setup.Resources = protocol.RunResources{Cores: p.Request.CountCores(), MemoryBytes: p.Request.Memory, GPUs: len(p.Request.GPUs), GPUShareBytes: p.Request.Share()}
 	for _, m := range p.Data {
 		setup.Inputs = append(setup.Inputs, protocol.RecordInput{Dataset: m.Ref().String(), Path: m.Target})
 		setup.Versions = append(setup.Versions, m.ID)

@@ -118,9 +118,9 @@ func TestTheCopyOfAProjectComesBeforeAnInstalledOne(t *testing.T) {
 	} {
 		g.Submits(t, "--name "+name+" "+c.line).Wants(t, 0, name+"\n", "Sent")
 		g.Mu.Lock()
-		got := strings.Join(g.Made[name].Env, " ") + " "
+		got := " " + strings.Join(g.Made[name].Env, " ") + " "
 		g.Mu.Unlock()
-		if !strings.Contains(got, "PYTHONPATH="+c.want+" ") || strings.Count(got, "PYTHONPATH") != 1 {
+		if !strings.Contains(got, " PYTHONPATH="+c.want+" ") || strings.Count(got, " PYTHONPATH") != 1 {
 			t.Errorf("%s: %s", name, got)
 		}
 	}
