@@ -49,6 +49,8 @@ SLOW    := $(addprefix ddocker/,agent api api/images/blackbox consensus machine/
   machine/engine/enginetest test/bench test/house test/lab test/mutants test/sim test/soak)
 # Tests that measure time. They run alone.
 TIMED   := ^TestTimedScripts$$
+# End-to-end tests with large layers. Only test-lab and test-lab-race run them, because CI has no time for them.
+LARGE   := ^TestACommitEqualsTheEngines$$|^TestADeadAgentLeavesNothingOfALargeCommitOrCopy$$|^TestALayerWithGzipTravelsAsItIs$$
 # The main job: what a cluster's users do all day.
 MAIN    := ^TestTutorial$$|^TestScripts$$/^(manual|day|seed|docker|images|users|leader)$$
 # Packages that need root for every test.
@@ -187,9 +189,10 @@ test-race-short:
 # CI runs the two halves of test-lab beside each other.
 test-lab: LAB_TESTS := ./test/e2e ./test/docker
 test-e2e: LAB_TESTS := ./test/e2e
+test-e2e: SKIPPED := |$(LARGE)
 test-contract: LAB_TESTS := ./test/docker
 test-lab test-e2e test-contract: engines
-	@$(call gotest,-count=1 -p 1 -skip '$(TIMED)',$(LAB_TESTS))
+	@$(call gotest,-count=1 -p 1 -skip '$(TIMED)$(SKIPPED)',$(LAB_TESTS))
 
 test-lab-race: engines
 	@$(call gotest,-count=1 -race -timeout 2h -skip '$(TIMED)',./test/e2e ./test/docker)
