@@ -158,7 +158,7 @@ var all = []any{
 	protocol.DataUpdated{},
 	protocol.DatasetFile{},
 	protocol.MountedInput{},
-	protocol.MemberRun{}, protocol.RunResources{}, protocol.Attempt{}, protocol.Submission{}, protocol.Flag{},
+	protocol.MemberRun{}, protocol.RunResources{}, protocol.Attempt{}, protocol.Submission{}, protocol.Flag{}, protocol.Place{},
 	protocol.Record{},
 	protocol.RecordInput{},
 	protocol.MemberConfig{},

@@ -20,6 +20,14 @@ type Submission struct {
 	Switches []string `json:",omitempty"`
 	// ImportDirs are the directories of the code that were put into PYTHONPATH.
 	ImportDirs []string `json:",omitempty"`
+	// Place is set if the job repeats one member of a sweep.
+	Place *Place `json:",omitempty"`
+}
+
+// Place has the values of a member's [PlaceVariables], from which its program may take its task, and the names of its swept values.
+type Place struct {
+	Variables map[string]string
+	Names     []string
 }
 
 // Flag is one use of a flag, by its long name. IsHidden says that the reader has not got its value, but for a variable's name.
@@ -95,7 +103,8 @@ func IsNamedAsSecret(name string) bool {
 	lastWord := name[strings.LastIndex(name, "_")+1:]
 	isPlural := strings.HasSuffix(lastWord, "S") // MAX_TOKENS
 	// Python's images name the public key of their release in GPG_KEY.
-	return secretWord.MatchString(lastWord) && !isPlural && name != "GPG_KEY"
+	isHarmless := isPlural || name == "GPG_KEY" || lastWord == "TOKENIZER"
+	return secretWord.MatchString(lastWord) && !isHarmless
 }
 
 // listVariables returns those of a member's variables that its submit has named.

@@ -141,9 +141,9 @@ func diffFile(at string, from *Layer, was entry, to *Layer, is entry) (string, e
 	return head + string(lines), nil
 }
 
-// quotePath keeps a path with a line break from passing for lines of the diff.
+// quotePath keeps a path with a line break from passing for lines of the diff, and one with a space from being cut there.
 func quotePath(at string) string {
-	if strings.ContainsFunc(at, unicode.IsControl) || strings.ContainsAny(at, `"\`) {
+	if strings.ContainsFunc(at, unicode.IsControl) || strings.ContainsAny(at, ` "\`) {
 		return strconv.Quote(at)
 	}
 	return at

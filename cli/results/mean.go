@@ -55,11 +55,19 @@ func (t *Table) fold(titles []string, describe func(protocol.JobState) string) e
 	groups := groupRepeats(joinRanks(t.Rows), settings)
 	t.Rows = nil
 	for _, group := range groups {
-		t.Rows = append(t.Rows, t.foldGroup(group, settings, metrics, describe))
+		row := t.foldGroup(group, settings, metrics, describe)
+		row.IsPartial = row.IsPartial || mayLackAbsent(group, groups)
+		t.Rows = append(t.Rows, row)
 	}
 	t.noteTwins(groups, folded)
 	t.setColumns(slices.Concat([]Key{{Kind: Name}}, settings, []Key{{Kind: State}, {Kind: Count}}, results))
 	return nil
+}
+
+// mayLackAbsent reports whether a group is smaller than another, and has members of a job that lacks some.
+func mayLackAbsent(group []*Row, groups [][]*Row) bool {
+	isSmaller := slices.ContainsFunc(groups, func(other []*Row) bool { return len(other) > len(group) })
+	return isSmaller && slices.ContainsFunc(group, func(r *Row) bool { return len(r.Job.Removed)+r.Job.Missing > 0 })
 }
 
 func listLaterWords(cells []string) (later []string) {

@@ -289,3 +289,11 @@ func TestAMeanDoesNotFoldTheNumberAfterASeed(t *testing.T) {
 		t.Errorf("got %+v", table)
 	}
 }
+
+func TestAMeanThatHasLostAMemberIsNotFirst(t *testing.T) {
+	var c cluster
+	job := c.submit("s", "t {lr} {seed}", "lr=1 seed=1 -> loss=1", "lr=2 seed=1 -> loss=2", "lr=2 seed=2 -> loss=2")
+	job.Removed = []protocol.RemovedMember{{Name: "s-4"}}
+
+	c.want(t, "seed", "loss", "NAME|lr|STATE|N|loss|loss.std", "s-2,s-3|2|done|2|2|0", "s-1|1|done|1|1|")
+}

@@ -57,8 +57,8 @@ func (id identity) variables() (own, defaults map[string]string) {
 func writeIdentity(body []byte, p *ledger.Placement, image engine.ImageConfig) ([]byte, error) {
 	return editBody(body, func(env []string, labels map[string]string) []string {
 		id, earlier := identity{p: p, attempt: p.Job.Starts + 1}, image
-		if p.Job.Size == 1 && p.Job.Index == 1 && p.Gang() == nil { // a program may take its task from that number
-			id.index = readVariable(env, protocol.VariableIndex)
+		if s := protocol.FindSubmission(env); s != nil && s.Place != nil {
+			id.index = s.Place.Variables[protocol.VariableIndex]
 		}
 		if labels[engine.LabelPlacement] == p.ID { // a recreation, whose body has all that the image gives
 			id.attempt, earlier = max(id.attempt, readAttempt(env)), engine.ImageConfig{Env: slices.Clone(env), Labels: labels}
@@ -101,17 +101,13 @@ func dropVariables(env []string, names ...string) []string {
 
 // readAttempt returns the attempt in a member's variables. The container of an older release has none.
 func readAttempt(env []string) int {
-	attempt, _ := strconv.Atoi(cmp.Or(readVariable(env, protocol.VariableAttempt), "1")) // the cluster has written it
-	return attempt
-}
-
-func readVariable(env []string, name string) string {
 	for _, variable := range env {
-		if value, is := strings.CutPrefix(variable, name+"="); is {
-			return value
+		if value, is := strings.CutPrefix(variable, protocol.VariableAttempt+"="); is {
+			attempt, _ := strconv.Atoi(value) // the cluster has written it
+			return attempt
 		}
 	}
-	return ""
+	return 1
 }
 
 // RebuildBody returns the body that recreates the inspected container of a placement: see [engine.Rebuild]. A member's

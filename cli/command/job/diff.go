@@ -79,6 +79,8 @@ type comparedRun struct {
 	*pastRun
 	facts map[fact]string
 	code  string // as in its records
+	// hiddenSums are those of its records' variables, by name.
+	hiddenSums map[string]string
 }
 
 func readCompared(ctx context.Context, cluster *apiclient.Connection, name string) (*comparedRun, error) {
@@ -99,7 +101,16 @@ func readCompared(ctx context.Context, cluster *apiclient.Connection, name strin
 	if at := slices.IndexFunc(run.job.Members, func(m protocol.Member) bool { return m.IsUnread }); at >= 0 {
 		return nil, fmt.Errorf(`the result of %[1]s could not be read on host %[2]s: try again, or see "ddocker logs --tail 1 %[1]s"`, run.job.Members[at].Name, run.job.Members[at].Host)
 	}
-	return &comparedRun{run, listFacts(run, records), records[0].Code}, nil
+
+	compared := &comparedRun{run, listFacts(run, records), records[0].Code, map[string]string{}}
+	for _, r := range records {
+		for name, sum := range r.HiddenSums {
+			if !strings.Contains(compared.hiddenSums[name], sum) {
+				compared.hiddenSums[name] += sum
+			}
+		}
+	}
+	return compared, nil
 }
 
 // listFacts describes a run. Where its members differ, a fact lists their values. Their results are facts of their own.
@@ -205,14 +216,25 @@ func diffRuns(ctx context.Context, cluster *apiclient.Connection, fromName, toNa
 		d.Unknown = append(d.Unknown, "flags and variables, which a script or an earlier release has not recorded")
 	}
 
+	for _, run := range []*comparedRun{from, to} {
+		if lacking := len(run.job.Removed) + run.job.Missing; lacking > 0 {
+			d.Unknown = append(d.Unknown, fmt.Sprintf("%s that job %s lacks", console.Count(lacking, "member"), run.job.Name))
+		}
+	}
+
 	all := maps.Clone(from.facts)
 	maps.Copy(all, to.facts)
 	for _, key := range slices.SortedFunc(maps.Keys(all), compareFacts) {
 		was, had := from.facts[key]
 		is, has := to.facts[key]
 		isHidden := strings.Contains(was, protocol.HiddenValue) || strings.Contains(is, protocol.HiddenValue)
+		oldSum, newSum := from.hiddenSums[key.Name], to.hiddenSums[key.Name]
 		switch {
 		case !hasFlags && (key.Kind == "flag" || key.Kind == "variable"):
+		case key.Kind == "variable" && oldSum != "" && newSum != "":
+			if oldSum != newSum {
+				d.Changes = append(d.Changes, change{key, new(was + "1"), new(is + "2")})
+			}
 		case had && has && isHidden:
 			d.Unknown = append(d.Unknown, key.String()+", which is hidden")
 		case had != has || was != is:

@@ -204,7 +204,7 @@ func runSubmit(ctx context.Context, a *command.App, o *submitOptions) error {
 		return err
 	}
 	launch := o.readLaunch(tree)
-	if err := cmp.Or(checkValues(a, o, points, launch), checkLauncher(a, o, launch), checkSentOutput(o, points, tree)); err != nil {
+	if err := cmp.Or(o.checkNewValues(points), checkValues(a, o, points, launch), checkLauncher(a, o, launch), checkSentOutput(o, points, tree)); err != nil {
 		return err
 	}
 	if o.completeRequest(); tree != nil { // after the hash: a copy of the directory makes the same job

@@ -1,9 +1,11 @@
 package job
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -29,8 +31,8 @@ type likeFlag struct {
 	inherited []protocol.Flag
 	// sources has the mounts that the members had, by the values of --data with which they asked for them.
 	sources map[string]string
-	// keepsPlace says that one member of a sweep is repeated with its own values.
-	keepsPlace bool
+	// given has the names of the command line's --each.
+	given []string
 }
 
 // takeLike completes the command line from the job of --like. The arguments are a command.
@@ -164,7 +166,7 @@ func (r *pastRun) listFlags() []protocol.Flag {
 
 // inheritInRequest adds the job's variables and labels to the request, where files may have set them, too.
 func (o *submitOptions) inheritInRequest() error {
-	config := o.Request.Config
+	config, job := o.Request.Config, &o.like.run.job
 	var hidden []string
 	for _, f := range o.like.inherited {
 		name, value, _ := strings.Cut(f.Value, "=")
@@ -174,15 +176,15 @@ func (o *submitOptions) inheritInRequest() error {
 			config.Labels[name] = value
 		case f.Name != "env", setsVariable(config.Env, name):
 		case f.IsHidden && name == protocol.HiddenValue: // the owner has given a value as a name, which sets nothing
-		case f.IsHidden:
+		case f.IsHidden, job.IsForeign() && value != "" && protocol.MayHoldSecret(f.Value): // an administrator can read it, but must not use it unasked
 			hidden = append(hidden, name)
 		default:
 			config.Env = append(config.Env, f.Value)
 		}
 	}
 
-	if job := &o.like.run.job; len(hidden) > 0 {
-		return fmt.Errorf("job %s sets variables whose values only %s can read: %s. Ask for them, and give each with -e NAME=VALUE", job.Name, job.User, strings.Join(hidden, ", "))
+	if len(hidden) > 0 {
+		return fmt.Errorf("job %s sets variables whose values are private to %s: %s. Ask for them, and give each with -e NAME=VALUE", job.Name, job.User, strings.Join(hidden, ", "))
 	}
 	return nil
 }
@@ -195,11 +197,15 @@ func setsVariable(env []string, name string) bool {
 func (o *submitOptions) inheritValues(c *cobra.Command) error {
 	run := o.like.run
 	job, given := &run.job, o.each
+	for _, each := range given {
+		name, _, _ := strings.Cut(each, "=")
+		o.like.given = append(o.like.given, name)
+	}
 	if c.Flags().Changed("runs") || job.Nodes > 0 {
 		return nil
 	}
 
-	isOne := run.name != job.Name || job.Size() == 1
+	isOne := run.isOneMember()
 	if !isOne && len(run.submission.Columns) == 0 {
 		// The order of the flags is that of the members.
 		o.each = nil
@@ -217,11 +223,10 @@ func (o *submitOptions) inheritValues(c *cobra.Command) error {
 	if lacking := job.Size() - len(job.Members); !isOne && lacking > 0 {
 		return fmt.Errorf("job %s lacks %s, whose values are not recorded: give all values again with --runs FILE", job.Name, console.Count(lacking, "member"))
 	}
-	o.like.keepsPlace = isOne && len(given) == 0
 	for _, m := range job.Members {
 		row := batch.Point{Index: len(o.runs) + 1}
 		for name, value := range protocol.ParseValues(m.Values) {
-			if !setsVariable(given, name) {
+			if !slices.Contains(o.like.given, name) {
 				row.Names, row.Values = append(row.Names, name), append(row.Values, value)
 			}
 		}
@@ -233,16 +238,33 @@ func (o *submitOptions) inheritValues(c *cobra.Command) error {
 	return nil
 }
 
-// inheritPlace gives the repetition of one member its number in the sweep, from which the program may take its task.
+func (r *pastRun) isOneMember() bool { return r.name != r.job.Name || r.job.Size() == 1 }
+
+// listSweptNames returns the names of the values that the run's members have.
+func (r *pastRun) listSweptNames() []string {
+	return slices.Sorted(maps.Keys(parseSweptValues(r.member.Values)))
+}
+
+// inheritPlace gives the repetitions of one member its place in the sweep, unless they get other values in place of its own.
 func (o *submitOptions) inheritPlace() {
-	if !o.like.keepsPlace || o.runs == nil {
+	run, config := o.like.run, o.Request.Config
+	place := run.submission.Place
+	if place == nil && run.isOneMember() && run.member.Values != "" {
+		place = &protocol.Place{Variables: map[string]string{}, Names: run.listSweptNames()}
+		for _, variable := range run.config.Env {
+			if name, value, _ := strings.Cut(variable, "="); slices.Contains(protocol.PlaceVariables(), name) {
+				place.Variables[name] = value
+			}
+		}
+	}
+	if place == nil || o.runsFile != "" || slices.ContainsFunc(place.Names, func(name string) bool { return slices.Contains(o.like.given, name) }) {
 		return
 	}
 
-	config := o.Request.Config
-	for _, variable := range o.like.run.config.Env {
-		if name, _, _ := strings.Cut(variable, "="); slices.Contains(protocol.PlaceVariables(), name) && !setsVariable(config.Env, name) {
-			config.Env = append(config.Env, variable)
+	o.submission.Place = place
+	for _, name := range protocol.PlaceVariables() {
+		if value, has := place.Variables[name]; has && !setsVariable(config.Env, name) {
+			config.Env = append(config.Env, name+"="+value)
 		}
 	}
 }
@@ -255,6 +277,8 @@ func (o *submitOptions) tellInherited(a *command.App) {
 		case "each":
 		case "env", "label": // their values may be long, or private
 			words = append(words, keyOf(f))
+		case "data":
+			words = append(words, advice.Shell("--data="+cmp.Or(o.like.sources[f.Value], f.Value)))
 		default:
 			words = append(words, advice.Shell("--"+f.Name+"="+f.Value))
 		}

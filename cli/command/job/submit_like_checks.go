@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/containerd/errdefs"
 
 	"ddocker/cli/apiclient"
+	"ddocker/cli/command/job/batch"
 	"ddocker/protocol"
 	"ddocker/protocol/advice"
 )
@@ -54,11 +54,30 @@ func (o *submitOptions) checkForeignOutput(ctx context.Context, cluster *apiclie
 	ref, path, err := protocol.ParseOutput(outputs[0])
 	var me protocol.Account
 	var versions []protocol.Dataset
-	if err := cmp.Or(err, cluster.Get(ctx, protocol.PathAccount, nil, &me), cluster.Get(ctx, protocol.PathDatasets, url.Values{"name": {ref.Name}}, &versions)); err != nil {
+	if err := cmp.Or(err, cluster.Get(ctx, protocol.PathAccount, nil, &me), cluster.Get(ctx, protocol.PathDatasets, nil, &versions)); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(versions, func(d protocol.Dataset) bool { return d.Owner == me.User }) {
+	if slices.ContainsFunc(versions, func(d protocol.Dataset) bool { return d.Owner == me.User && d.Name == ref.Name }) {
 		return fmt.Errorf("job %s of %s has the output %s, and you have a dataset of that name: choose one with --output NAME:%s", job.Name, job.User, ref.Name, path)
+	}
+	return nil
+}
+
+// checkNewValues refuses a value that the job did not have, and that its command does not name. A submit looks for a reader of the
+// value in the files that it sends, and this one has none.
+func (o *submitOptions) checkNewValues(points []batch.Point) error {
+	if o.Earlier == nil || !o.Earlier.KeepsCode {
+		return nil
+	}
+
+	used := slices.Concat(o.like.run.listSweptNames(), o.template().ListPlaceholders())
+	for _, name := range points[0].Names {
+		variable := protocol.ValueVariable(name)
+		isRead := slices.ContainsFunc(o.Command, func(word string) bool { return strings.Contains(word, variable) })
+		if !slices.Contains(used, name) && !isRead && !batch.OnlyCounts(name) {
+			return fmt.Errorf("the values of %s would not reach the program: the command of %s has no {%[1]s}. Add a command that has it. "+
+				"If the program finds it by itself, add -e %[3]s={%[1]s}", name, o.like.run.name, variable)
+		}
 	}
 	return nil
 }

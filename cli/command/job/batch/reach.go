@@ -80,6 +80,9 @@ func (t Template) CheckValues(points []Point, l Launch) (warnings []string, err 
 	return warnings, nil
 }
 
+// OnlyCounts reports whether the name of a value says that its members are meant to be equal, such as rep.
+func OnlyCounts(name string) bool { return onlyCounts.MatchString(name) }
+
 // isProgramText reports whether a name in braces is more likely a part of an inline program than a placeholder.
 func isProgramText(command, name string) bool {
 	before, _, found := strings.Cut(command, "{"+name+"}")
