@@ -9,7 +9,7 @@ import time
 import torch
 
 kind, workers, gpu = sys.argv[1], int(sys.argv[2]), sys.argv[3]
-STEP = 0.2 if kind == "good" else 0.04  # seconds of the GPU for a batch
+STEP = 0.2 if kind == "good" else 0.02  # seconds of the GPU for a batch. The wait sleeps, where CUDA's would spin
 BLOCK = 1 << 16
 worked = 0.0
 
