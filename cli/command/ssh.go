@@ -90,9 +90,8 @@ const (
 
 // ping skips what the host's login scripts print before the answer.
 func ping(conn net.Conn) (*http.Response, error) {
-	if _, err := io.WriteString(conn, PingRequest); err != nil {
-		return nil, err
-	}
+	// The write fails if ssh has already ended, and only the read then says why.
+	_, _ = io.WriteString(conn, PingRequest)
 	from := bufio.NewReader(conn)
 	if err := tunnel.SkipNoise(from, HTTPMark); err != nil {
 		return nil, err
