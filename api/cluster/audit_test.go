@@ -51,7 +51,7 @@ func TestEveryRowThatMayChangeSomethingIsRecorded(t *testing.T) {
 	shows := []string{
 		"GET /containers/{}/archive", "GET /containers/{}/attach/ws", "GET /containers/{}/export", "GET /containers/{}/logs", "GET /images/get", "GET /images/{}/get",
 		"GET /ddocker/containers/{}/backup-archive", "GET /ddocker/volumes/{}/backup-archive", "GET /ddocker/datasets/{}/archive",
-		"GET /ddocker/datasets/{}/files", "GET /ddocker/volumes/{}/archive",
+		"GET /ddocker/datasets/{}/files", "GET /ddocker/volumes/{}/archive", "GET /ddocker/containers/{}/code",
 	}
 	for _, row := range apitest.Idle(t).Table {
 		name := row.Method + " " + row.Path

@@ -97,11 +97,14 @@ func TestARefusalOfGPUsNamesWhoHoldsThem(t *testing.T) {
 // According to Docker's documentation of compose, a request without a count means all GPUs. Here
 // that applies only if the image asks for them.
 func TestARequestWithoutACountMeansWhatTheImageSays(t *testing.T) {
+	without := `{"Image":"busybox","Labels":{"ddocker.node":"n1"},"HostConfig":{"DeviceRequests":[{"Driver":"nvidia","Capabilities":[["gpu"]]}]}}`
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.PlugGPUs()
-		without := `{"Image":"busybox","Labels":{"ddocker.node":"n1"},"HostConfig":{"DeviceRequests":[{"Driver":"nvidia","Capabilities":[["gpu"]]}]}}`
 		w.Hosts[0].Create("db", without)
 		apitest.WantList(t, "cards of an image that does not ask for any", w.Placement("db").Grant.GPUs)
+	})
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		w.PlugGPUs()
 		w.Hosts[0].ReplaceAnswer("/images/busybox:latest/json", `{"Config":{"Env":["NVIDIA_VISIBLE_DEVICES=all"]}}`)
 		w.Hosts[0].Create("web", without)
 		apitest.WantList(t, "cards", w.Placement("web").Grant.GPUs, "GPU-n1", "GPU-n1b")

@@ -207,7 +207,7 @@ func (p twins) await(request, words string) {
 
 // ownValues matches what any two containers differ in: IDs other than that of their image, times, and measurements.
 var ownValues = regexp.MustCompile(`(?m)("Image(?:ID)?": "sha256:\w+)|[0-9a-f]{12,}|20\d\d-\d\d-\d\dT[\d:.]+Z|\) [\w ]+ ago|` +
-	`"(?:Created|time|timeNano|Ran|Waited|Took|Number|Point)": [\d.]+|^ *"Peak\w*": .*\n`)
+	`"(?:Created|time|timeNano|Ran|Waited|Took|Number|Point)": [\d.]+|^ *"(?:Peak\w*|CPUSeconds)": .*\n`)
 
 // send returns the status, type and body of an answer as lines, without [ownValues].
 func (p twins) send(request, name string) string {
