@@ -124,11 +124,12 @@ func (r *Row) add(keys []Key, k Key, text string) []Key {
 // addSetups fills in the variables, the inputs and the other facts of the records, and returns their keys.
 func (t *Table) addSetups(records []protocol.Record) []Key {
 	// One name can stand for several images, and an environment that is installed again for other versions.
-	versions, gpus := map[string][]string{}, map[string]int{}
+	versions, gpus, cores := map[string][]string{}, map[string]int{}, map[string]float64{}
 	for _, record := range records {
 		versions[record.Image] = listDistinct(append(versions[record.Image], record.ImageID))
 		versions[record.Environment] = listDistinct(append(versions[record.Environment], hashPackages(record.Packages)))
 		gpus[record.Job] = max(gpus[record.Job], len(record.GPUs), record.Resources.GPUs) // a queued member has none yet
+		cores[record.Job] = max(cores[record.Job], record.Resources.Cores)
 	}
 	qualify := func(cell, name, version string) string {
 		if name == "" || len(versions[name]) < 2 {
@@ -147,6 +148,10 @@ func (t *Table) addSetups(records []protocol.Record) []Key {
 			inputs = r.set(inputs, Key{Input, input.Path}, input.Dataset)
 		}
 
+		cpus := record.Resources.Cores
+		if r.Member.Run == nil { // only a run records its cores
+			cpus = cores[record.Job]
+		}
 		for _, s := range []setting{
 			{name: "CODE", value: shortenHash(record.Code)},
 			{name: "PACKAGES", value: qualify(shortenHash(record.Environment), record.Environment, hashPackages(record.Packages))},
@@ -154,6 +159,7 @@ func (t *Table) addSetups(records []protocol.Record) []Key {
 			{name: "WORKDIR", value: record.WorkingDir},
 			{name: "MOUNTS", value: strings.Join(record.Mounts, " ")},
 			{name: "GPUS", value: strconv.Itoa(cmp.Or(len(record.GPUs), gpus[record.Job]))},
+			{name: "CPUS", value: describeCores(cpus)},
 			{name: "NODES", value: strconv.Itoa(max(1, r.Job.Nodes))},
 			{name: "USER", value: r.Job.User},
 		} {
@@ -161,6 +167,13 @@ func (t *Table) addSetups(records []protocol.Record) []Key {
 		}
 	}
 	return slices.Concat(variables, inputs, others)
+}
+
+func describeCores(limit float64) string {
+	if limit == 0 {
+		return "any"
+	}
+	return strconv.FormatFloat(limit, 'f', -1, 64)
 }
 
 // numberHidden returns a number for each value of a variable that only looks like a secret, such as SORT_KEY, if it has several.

@@ -272,6 +272,19 @@ func TestRunsWithOtherMountsOrHiddenValuesAreNotFolded(t *testing.T) {
 	}
 }
 
+func TestRunsWithOtherCoresAreNotFolded(t *testing.T) {
+	var c cluster
+	for i, name := range []string{"a", "b"} {
+		c.submit(name, fmt.Sprint("t --seed ", i), "-> speed=1")
+	}
+	c.records["b"].Resources.Cores = 1.5
+
+	c.want(t, "", "", "NAME|seed|CPUS|STATE|speed", "a|0|any|done|1", "b|1|1.5|done|1")
+	if table, err := c.make("seed"); err != nil || len(table.Rows) != 2 {
+		t.Errorf("got %+v: %v", table, err)
+	}
+}
+
 func TestAMemberThatIsNotDoneIsNeverFirst(t *testing.T) {
 	var c cluster
 	job := c.submit("s", "t {lr}", "lr=1 -> loss=0.1", "lr=2 -> loss=0.5", "lr=3 -> loss=0.2")
