@@ -42,7 +42,7 @@ const CodeDir = "/workspace"
 // had changes. It is empty outside git.
 const LabelCodeCommit = "ddocker.code.commit"
 
-// LabelCodeDigest is on such an image, too. It identifies the directory's names, modes and contents, whoever has sent it.
+// LabelCodeDigest is on such an image, too. It is a digest of the directory's names, modes and contents, and does not depend on the sender.
 const LabelCodeDigest = "ddocker.code.digest"
 
 // LabelCodeEnvironment has the name of the environment below the directory, or is empty. Unlike [LabelCodeBase], it follows new code.

@@ -7,7 +7,7 @@ import (
 	"ddocker/protocol"
 )
 
-// UnusedAfter is how long a member may compute without using one of its GPUs until its owner is told.
+// UnusedAfter is how long a computing member can leave a GPU unused before its owner gets a notice.
 const UnusedAfter = 15 * time.Minute
 
 // Work is how much a member has computed in a run, or in a part of one. Like a Placement, it is never modified.

@@ -17,7 +17,7 @@ type Overlay struct {
 	Lower, Upper, Work, At string
 	// Label is the SELinux label of all its files, or "".
 	Label string
-	// Owner, unless it is 0, is the user to whom root's files in Lower seem to belong. If the kernel or the file system cannot do that,
+	// Owner makes root's files in Lower appear as this user's; 0 leaves them root's. If the kernel or the file system cannot do that,
 	// nothing is mounted, and the error is [errors.ErrUnsupported].
 	Owner uint32
 }
