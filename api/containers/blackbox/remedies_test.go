@@ -143,7 +143,12 @@ func TestANameIsFreedOnlyWhileThereAreRetries(t *testing.T) {
 func TestFetchingADatasetTakesNoRetry(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.Hosts[0].AddDataset("images", "alice", map[string]string{"a": "a"})
-		body := fmt.Sprintf(`{"Image":"busybox","Labels":{%s,%q:"images:/data"}}`, onN2, protocol.LabelData)
+		// n2 takes the second copy by itself, so only a host that joins afterwards is sure to lack the dataset.
+		w.Settle()
+		w.Add("n3")
+		w.Settle()
+
+		body := fmt.Sprintf(`{"Image":"busybox","Labels":{"ddocker.node":"n3",%q:"images:/data"}}`, protocol.LabelData)
 		scriptedCreate{body: body, mishaps: slices.Repeat([]mishap{isBusy}, fleet.Tries)}.want(w, 2+fleet.Tries, http.StatusServiceUnavailable, string(isBusy))
 	})
 }
