@@ -79,6 +79,8 @@ type Record struct {
 	HiddenSums map[string]string `json:"-"`
 	// Mounts are the submit's values of --volume and --mount.
 	Mounts []string `json:",omitempty"`
+	// Flags has the last value of each flag of the submit, as a colleague may read it.
+	Flags map[string]string `json:"-"`
 	// RunSeconds is the time of all Attempts that have ended.
 	Attempts   []Attempt `json:",omitempty"`
 	RunSeconds float64   `json:",omitempty"`
@@ -210,7 +212,9 @@ func (r *Record) readSubmission(c *MemberConfig) {
 	}
 
 	submission.HideValues()
+	r.Flags = map[string]string{}
 	for _, f := range submission.Flags {
+		r.Flags[f.Name] = f.Value
 		if f.Name == "volume" || f.Name == "mount" {
 			r.Mounts = append(r.Mounts, f.Value)
 		}

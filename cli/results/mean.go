@@ -52,7 +52,7 @@ func (t *Table) fold(titles []string, describe func(protocol.JobState) string) e
 	}
 
 	t.NoteAbsent()
-	groups := groupRepeats(joinRanks(t.Rows), settings)
+	groups := groupRepeats(joinRanks(t.Rows), slices.DeleteFunc(slices.Clone(settings), t.isByChance))
 	t.Rows = nil
 	for _, group := range groups {
 		row := t.foldGroup(group, settings, metrics, describe)
@@ -178,9 +178,13 @@ func (t *Table) foldGroup(group []*Row, settings, metrics []Key, describe func(p
 		known = group
 	}
 	for _, k := range settings {
-		row.cells[k] = known[0].cells[k]
-		if varies(known, k) {
+		switch {
+		case t.isByChance(k):
+			row.cells[k] = strings.Join(listDistinct(listRaw(counted, k)), ", ")
+		case varies(known, k):
 			row.cells[k] = known[0].templates[k]
+		default:
+			row.cells[k] = known[0].cells[k]
 		}
 	}
 

@@ -29,7 +29,7 @@ func (c *cluster) submit(name, command string, members ...string) *protocol.Job 
 
 	for i, text := range members {
 		values, metrics, _ := strings.Cut(text, "->")
-		m := protocol.Member{Name: protocol.MemberName(name, min(i+1, (i+1)*(len(members)-1))), Host: "h1", State: protocol.JobDone, Values: strings.TrimSpace(values)}
+		m := protocol.Member{Name: protocol.MemberName(name, min(i+1, (i+1)*(len(members)-1))), Host: "h1", HasRun: true, State: protocol.JobDone, Values: strings.TrimSpace(values)}
 		for name, value := range protocol.ParseValues(metrics) {
 			m.Metrics = append(m.Metrics, protocol.Metric{Name: name, Value: value})
 		}
@@ -283,6 +283,21 @@ func TestRunsWithOtherCoresAreNotFolded(t *testing.T) {
 	if table, err := c.make("seed"); err != nil || len(table.Rows) != 2 {
 		t.Errorf("got %+v: %v", table, err)
 	}
+}
+
+func TestHardwareKeepsRunsApartOnlyIfItWasAskedFor(t *testing.T) {
+	var c cluster
+	c.submit("a", "t {seed}", "seed=1 -> speed=1", "seed=2 -> speed=3")
+	c.submit("b", "t {seed}", "seed=3 -> speed=8")
+	c.records["a-1"].GPUs, c.records["a-2"].GPUs, c.records["b"].GPUs = []string{"Xp"}, []string{"Xp"}, []string{"A100"}
+	c.records["a-1"].Resources.MemoryBytes, c.records["a-2"].Resources.MemoryBytes, c.records["b"].Resources.MemoryBytes = 1<<30, 2<<30, 1<<30
+
+	c.want(t, "", "", "NAME|seed|MODEL|MEMORY|STATE|speed", "a-1|1|Xp|1GiB|done|1", "a-2|2|Xp|2GiB|done|3", "b|3|A100|1GiB|done|8")
+	c.want(t, "seed", "", "NAME|MODEL|MEMORY|STATE|N|speed|speed.std", "a-1,a-2,b|A100, Xp|1GiB, 2GiB|done|3|4|3.60555")
+
+	c.records["b"].Flags = map[string]string{"gpus": "1:A100"}
+	c.want(t, "seed", "", "NAME|MODEL|MEMORY|STATE|N|speed|speed.std", "a-1,a-2|Xp|1GiB, 2GiB|done|2|2|1.41421", "b|A100|1GiB|done|1|8|")
+	c.want(t, "seed model", "", "NAME|MEMORY|STATE|N|speed|speed.std", "a-1,a-2,b|1GiB, 2GiB|done|3|4|3.60555")
 }
 
 func TestAMemberThatIsNotDoneIsNeverFirst(t *testing.T) {

@@ -93,6 +93,9 @@ type Table struct {
 	Notes []string
 	// Unread names the members whose cells lack something, because a host has not answered.
 	Unread error
+
+	// byChance are the settings that keep no rows from being folded.
+	byChance []Key
 }
 
 // Query says how to make a table.
@@ -128,6 +131,10 @@ func Make(ctx context.Context, q Query) (*Table, error) {
 		}
 	}
 	differences := t.addDifferences(records, values)
+	// The columns of a plain sweep must not depend on where its members have run.
+	if len(q.Jobs) > 1 || len(q.Mean) > 0 {
+		differences = append(differences, t.addHardware(records)...)
+	}
 	t.setColumns(slices.Concat([]Key{{Kind: Name}}, values, differences, []Key{{Kind: State}}, metrics, []Key{{Kind: LastLine}}))
 
 	if q.Keeps != nil {
