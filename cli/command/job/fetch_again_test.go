@@ -131,7 +131,7 @@ func (g *changingCluster) fetch(t *testing.T, from, dir string) (result string, 
 	for _, entry := range entries {
 		name := filepath.Join(dir, "fit", entry.Name())
 		content, _ := os.ReadFile(name)
-		if strings.HasSuffix(name, "~1") && string(content) == "WEIGHTS123" { // the user's edit
+		if strings.HasSuffix(name, "~1") && strings.HasPrefix(string(content), "WEIGHTS") { // the user's edit
 			continue
 		}
 		info, _ := os.Stat(name)

@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"ddocker/cli/code"
 	"ddocker/cli/console"
 	"ddocker/cli/platform"
 	"ddocker/protocol"
@@ -77,6 +78,8 @@ type unpacker struct {
 	system platform.System
 	top    string // the archive's directory with a slash, or empty if it has none
 
+	showsChanges bool // see [code.ShowsChanges]
+
 	spellings spellings
 	modes     map[fs.FileMode]fs.FileMode // see probeMode
 	dirTimes  map[string]time.Time        // of the archive's directories
@@ -97,6 +100,7 @@ func newUnpacker(dir *os.Root, system platform.System, s Selection) *unpacker {
 	return &unpacker{
 		Selection: s, dir: dir, cursor: at, buffer: make([]byte, 64<<10), system: system, spellings: spellings{disk: at, isExact: map[string]bool{}},
 		modes: map[fs.FileMode]fs.FileMode{}, dirTimes: map[string]time.Time{}, isListed: map[string]bool{},
+		showsChanges: code.ShowsChanges(dir.Name()),
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"ddocker/cli/code"
 	"ddocker/cli/platform"
 	"ddocker/test/require"
 )
@@ -235,6 +236,38 @@ func TestUnpackReplacesOnlyWhatItHasWritten(t *testing.T) {
 
 	want := "in/edited=3 in/edited~1=mine in/edited~2=2 in/kept=2 in/last=2 in/made=2 in/made~1=mine in/same=2 other=mine"
 	if got := list(); got != want {
+		t.Errorf("there is %s", got)
+	}
+}
+
+func TestUnpackKeepsAnEditWithTheOldSizeAndTime(t *testing.T) {
+	root, list := target(t)
+	s := Selection{Origin: "/out", Written: Written{}}
+	unpack := func(content string) {
+		t.Helper()
+		archive := pack("out/", "out/edited="+content, "out/first="+content, "out/second=>out/first", "out/third=>out/first")
+		_, err := Unpack(bytes.NewReader(archive), root, platform.Linux, s)
+		require.NoError(t, err)
+	}
+
+	unpack("1")
+	written, err := root.Stat("edited")
+	require.NoError(t, err)
+	// The clock that dates files has steps.
+	for info := written; code.ChangeTime(info) == code.ChangeTime(written); {
+		require.NoError(t, root.WriteFile("edited", []byte("X"), 0o666))
+		require.NoError(t, root.Chtimes("edited", written.ModTime(), written.ModTime()))
+		info, err = root.Stat("edited")
+		require.NoError(t, err)
+	}
+	unpack("2")
+
+	// Other disks have only the size and the time.
+	kept := ""
+	if code.ShowsChanges(root.Name()) {
+		kept = "in/edited~1=X "
+	}
+	if got := list(); got != "in/edited=2 "+kept+"in/first=2 in/second=2 in/third=2 other=mine" {
 		t.Errorf("there is %s", got)
 	}
 }

@@ -11,6 +11,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"ddocker/cli/code"
+	"ddocker/cli/platform"
 	"ddocker/protocol"
 )
 
@@ -23,10 +25,26 @@ type Written map[string]stamp
 type stamp struct {
 	Origin     string // as in [Selection]
 	Size, Time int64
+	// Changed shows an edit after which the time was put back. It is 0 if the disk does not tell, and for a file with several
+	// names, because it changes with each of them.
+	Changed int64 `json:",omitzero"`
 }
 
 func (u *unpacker) stampOf(info fs.FileInfo) stamp {
-	return stamp{Origin: u.Origin, Size: info.Size(), Time: info.ModTime().UnixNano()}
+	s := stamp{Origin: u.Origin, Size: info.Size(), Time: info.ModTime().UnixNano()}
+	if u.showsChanges && platform.CountNames(info) == 1 {
+		s.Changed = code.ChangeTime(info)
+	}
+	return s
+}
+
+// isAsWritten reports whether an earlier copy of the same path has written a file, and nothing has changed it since.
+func (u *unpacker) isAsWritten(name string, info fs.FileInfo) bool {
+	was, is := u.Written[filepath.ToSlash(name)], u.stampOf(info)
+	if was.Changed == 0 || is.Changed == 0 {
+		was.Changed = is.Changed
+	}
+	return was == is
 }
 
 func (u *unpacker) noteStamp(name string) {
@@ -67,7 +85,7 @@ func (u *unpacker) keepOwn(dir *os.Root, name, newer string) error {
 		return nil
 	case err != nil:
 		return err
-	case info.IsDir(), u.Written[filepath.ToSlash(name)] == u.stampOf(info), haveSameContent(dir, base, newer):
+	case info.IsDir(), u.isAsWritten(name, info), haveSameContent(dir, base, newer):
 		return nil
 	}
 
