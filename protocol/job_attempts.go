@@ -7,13 +7,13 @@ import (
 	"time"
 )
 
-// Attempt is one start of a member. It has no end while it runs, or if it was lost with its host.
+// Attempt is one start of a member. It has no end while it runs, or while it is lost with its host.
 type Attempt struct {
 	Host        string
 	StartedTime time.Time
 	EndedTime   time.Time `json:",omitzero"`
 	ExitCode    *int      `json:",omitempty"`
-	// Cause is what has ended it, beside its program or a user: memory, gpu, engine, gang, preempted, time-limit, share or move.
+	// Cause is what has ended it, beside its program or a user: memory, gpu, engine, gang, preempted, time-limit, share, move or lost.
 	Cause string `json:",omitempty"`
 }
 

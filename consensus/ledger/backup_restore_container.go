@@ -309,8 +309,11 @@ func (l *Ledger) beginContainerRestore(plan *ContainerRestorePlan, c *RestoreCon
 	}
 	p := plan.newPlacement()
 	if plan.Failover {
+		p.loseAttempt(l.at.UTC())
 		l.orderStart(p, plan)
 	} else {
+		// A user may restore it weeks after its host has died.
+		p.loseAttempt(plan.Copy.At)
 		l.beginRun(p)
 	}
 	if p.Backup != nil && plan.Point == nil {

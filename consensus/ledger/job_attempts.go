@@ -3,6 +3,7 @@ package ledger
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"ddocker/protocol"
 )
@@ -10,8 +11,11 @@ import (
 // maxAttempts is how many attempts a member lists. It leaves room for all retries.
 const maxAttempts = protocol.MaxRetries + 28
 
-// causeMove ends an attempt that was stopped for a move or a remount. No End has it.
-const causeMove = "move"
+// These end an attempt that was stopped for a move or a remount, and one whose member was restored. No End has them.
+const (
+	causeMove = "move"
+	causeLost = "lost"
+)
 
 // AttemptsOf returns the attempts of a member, oldest first. Of those from before level 36, only the last is known.
 func (l *Ledger) AttemptsOf(p *Placement) []protocol.Attempt {
@@ -28,7 +32,7 @@ func (l *Ledger) AttemptsOf(p *Placement) []protocol.Attempt {
 	return nil
 }
 
-// beginAttempt adds an attempt to the copy of a member. An earlier one that is still open was lost with its host.
+// beginAttempt adds an attempt to the copy of a member.
 func (l *Ledger) beginAttempt(p *Placement) {
 	// In old logs, attempts were not recorded.
 	if l.replaysBelow(36) {
@@ -61,5 +65,19 @@ func (l *Ledger) endAttempt(p *Placement, end *End, cause Cause) {
 		job.Attempts = slices.Clone(job.Attempts)
 		last := &job.Attempts[len(job.Attempts)-1]
 		last.EndedTime, last.ExitCode, last.Cause = end.At, new(end.Code), string(cause)
+	})
+}
+
+// loseAttempt ends the open attempt in the copy of a placement that is restored. Its host has told of no end, so at is an estimate.
+func (p *Placement) loseAttempt(at time.Time) {
+	if p.Job == nil || len(p.Job.Attempts) == 0 {
+		return
+	}
+
+	p.changeJob(func(job *Job) {
+		job.Attempts = slices.Clone(job.Attempts)
+		if last := &job.Attempts[len(job.Attempts)-1]; last.EndedTime.IsZero() {
+			last.EndedTime, last.Cause = slices.MaxFunc([]time.Time{last.StartedTime, at}, time.Time.Compare), causeLost
+		}
 	})
 }

@@ -72,3 +72,17 @@ func TestAnOlderRunKeepsItsRecordWhenItMoves(t *testing.T) {
 		t.Errorf("on %s, %+v and %+v have become %+v and %+v", p.Node, setup, attempts, l.SetupOf(p), l.AttemptsOf(p))
 	}
 }
+
+func TestAnAttemptThatIsLostWithItsHostCounts(t *testing.T) {
+	const backedUp = "reserve p run on=n1 cpu=1000 job=run/retries=2 wait failover; confirm p c; begin p on=n1; sight p; backup p 60; wait 30; entrust p to=n2; deposit p;"
+	for steps, want := range map[string]time.Duration{
+		"wait 5; failover p;":             35 * time.Minute,
+		"wait 5000; remove n1; revive p;": 30 * time.Minute,
+	} {
+		s := playFailover(t, backedUp+steps+"advanceto p done new=d")
+		attempts := s.ledger.AttemptsOf(s.ledger.Placement("p"))
+		if first := attempts[0]; first.Length().Round(time.Minute) != want || first.Cause != causeLost || first.ExitCode != nil {
+			t.Errorf("after %q there are %+v", steps, attempts)
+		}
+	}
+}
