@@ -336,6 +336,9 @@ use_jobs() {
 
   ddocker jobs retry sweep
   soon says 'result 2 result 2' ddocker logs sweep-2
+  # The run from before the upgrade stays in the record, and can be compared.
+  soon says 2 ddocker jobs inspect sweep-2 --format '{{len .Attempts}}'
+  says 1 count '^value n +1 +3$' ddocker jobs diff sweep-1 sweep-3
   ddocker jobs unblock blocked
 
   # The job may end before the command that has ended it.
