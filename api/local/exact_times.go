@@ -13,6 +13,7 @@ import (
 
 	"ddocker/api/request"
 	"ddocker/api/wire"
+	"ddocker/internal/cursor"
 	"ddocker/protocol"
 )
 
@@ -24,9 +25,10 @@ type exactTimes struct {
 	asked string
 	dirs  map[string]string // the host's directories, by where the container has them
 
-	// Archives list a directory's files together, so the last one stays open.
-	lastDir string
-	last    *os.Root // nil if it is out of reach
+	// Archives list the files of a mount together, so the last one stays open. Root is nil if it is out of reach.
+	mount string
+	root  *os.Root
+	at    *cursor.Cursor
 }
 
 type exactTimesKey struct{}
@@ -58,48 +60,45 @@ func (t *exactTimes) refine(inside string, seconds time.Time) time.Time {
 		return seconds
 	}
 
-	at := path.Join(t.asked, inside)
-	dir, name := path.Dir(at), path.Base(at)
-	if t.dirs[at] != "" {
-		dir, name = at, "."
+	at, mount := path.Join(t.asked, inside), "/"
+	for target := range t.dirs {
+		if len(target) > len(mount) && request.BelowAny(at, []string{target}) {
+			mount = target
+		}
 	}
-	if dir != t.lastDir {
-		t.close()
-		t.lastDir, t.last = dir, t.open(dir)
+	if mount != t.mount {
+		t.open(mount)
 	}
-	if t.last == nil {
+	if t.root == nil {
 		return seconds
 	}
-	info, err := t.last.Lstat(name)
+
+	name := filepath.Join(".", strings.TrimPrefix(at, mount))
+	dir, err := t.at.Enter(filepath.Dir(name), nil)
+	if err != nil {
+		return seconds
+	}
+	info, err := dir.Lstat(filepath.Base(name))
 	if err != nil || info.ModTime().Unix() != seconds.Unix() {
 		return seconds
 	}
 	return info.ModTime()
 }
 
-// open returns the host's directory for one of the container, or nil.
-func (t *exactTimes) open(at string) *os.Root {
-	mount := "/"
-	for target := range t.dirs {
-		if len(target) > len(mount) && request.BelowAny(at, []string{target}) {
-			mount = target
-		}
+// open goes to the host's directory of a mount. The container's links must not lead the agent out of it.
+func (t *exactTimes) open(mount string) {
+	t.close()
+	t.mount = mount
+	if root, err := os.OpenRoot(t.dirs[mount]); err == nil {
+		t.root, t.at = root, cursor.New(root)
 	}
-
-	// The container's links must not lead the agent to other files of the host.
-	root, err := os.OpenRoot(t.dirs[mount])
-	if err != nil {
-		return nil
-	}
-	defer root.Close()
-	dir, _ := root.OpenRoot(filepath.Join(".", strings.TrimPrefix(at, mount))) // nil after an error
-	return dir
 }
 
 // close ends a series of calls of refine. The receiver may be nil.
 func (t *exactTimes) close() {
-	if t != nil && t.last != nil {
-		t.last.Close()
-		t.lastDir, t.last = "", nil
+	if t != nil && t.root != nil {
+		t.at.Leave()
+		t.root.Close()
+		t.mount, t.root = "", nil
 	}
 }

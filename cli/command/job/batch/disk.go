@@ -43,7 +43,7 @@ func isBelowLink(dir *os.Root, name string) bool {
 }
 
 // enter returns a directory, which it makes if necessary.
-func (u *unpacker) enter(name string) (*os.Root, error) { return u.cursor.enter(name, u.makeDir) }
+func (u *unpacker) enter(name string) (*os.Root, error) { return u.cursor.Enter(name, u.makeDir) }
 
 // makeDir makes a directory in its parent. With ReplacesLinks it removes a link in its place, so that nothing is written into the
 // link's former target. A link that leads out of the tree is the user's own, and stays.

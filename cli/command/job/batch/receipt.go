@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"ddocker/cli/code"
+	"ddocker/internal/cursor"
 )
 
 // Receipt is what a whole fetch has left on this machine. A repeated fetch has nothing to do while the receipt holds, and the
@@ -62,12 +63,12 @@ func (r *Receipt) Holds(root *os.Root, member string) bool {
 	if r == nil || r.Boot == "" || r.Boot != code.BootID() || !code.ShowsChanges(root.Name()) {
 		return false
 	}
-	at := newCursor(root)
-	defer at.leave()
+	at := cursor.New(root)
+	defer at.Leave()
 
 	for _, name := range slices.Sorted(maps.Keys(r.Entries)) {
 		whole := path.Join(member, name)
-		if _, err := at.enter(filepath.FromSlash(path.Dir(whole)), nil); err != nil {
+		if _, err := at.Enter(filepath.FromSlash(path.Dir(whole)), nil); err != nil {
 			return false
 		}
 		info, err := at.Lstat(whole)

@@ -19,6 +19,7 @@ import (
 	"ddocker/cli/code"
 	"ddocker/cli/console"
 	"ddocker/cli/platform"
+	"ddocker/internal/cursor"
 	"ddocker/protocol"
 	"ddocker/protocol/filestream"
 )
@@ -73,7 +74,7 @@ type unpacker struct {
 	Selection
 	Unpacked
 	dir    *os.Root
-	cursor *cursor
+	cursor *cursor.Cursor
 	buffer []byte
 	system platform.System
 	top    string // the archive's directory with a slash, or empty if it has none
@@ -96,7 +97,7 @@ func Unpack(archive io.Reader, dir *os.Root, system platform.System, s Selection
 }
 
 func newUnpacker(dir *os.Root, system platform.System, s Selection) *unpacker {
-	at := newCursor(dir)
+	at := cursor.New(dir)
 	return &unpacker{
 		Selection: s, dir: dir, cursor: at, buffer: make([]byte, 64<<10), system: system, spellings: spellings{disk: at, isExact: map[string]bool{}},
 		modes: map[fs.FileMode]fs.FileMode{}, dirTimes: map[string]time.Time{}, isListed: map[string]bool{},
@@ -105,7 +106,7 @@ func newUnpacker(dir *os.Root, system platform.System, s Selection) *unpacker {
 }
 
 func (u *unpacker) run(in *tar.Reader) error {
-	defer u.cursor.leave()
+	defer u.cursor.Leave()
 	for isFirst := true; ; isFirst = false {
 		h, err := in.Next()
 		switch {
@@ -120,7 +121,7 @@ func (u *unpacker) run(in *tar.Reader) error {
 		case h.Typeflag == tar.TypeXGlobalHeader:
 			unchanged, _ := strconv.Atoi(h.PAXRecords[protocol.RecordUnchanged])
 			u.Matches += unchanged
-			u.cursor.leave() // until the next changes come, the user may move or delete the directory
+			u.cursor.Leave() // until the next changes come, the user may move or delete the directory
 		case protocol.MatchPath(u.Pattern, u.relative(h.Name)):
 			u.Matches++
 			if err := u.take(h, in); err != nil {
@@ -278,7 +279,7 @@ func (u *unpacker) copyFile(from string, dir *os.Root, to string, h *tar.Header,
 func (u *unpacker) finish() {
 	for _, name := range slices.Sorted(maps.Keys(u.dirTimes)) {
 		local := filepath.FromSlash(name)
-		parent, err := u.cursor.enter(filepath.Dir(local), nil)
+		parent, err := u.cursor.Enter(filepath.Dir(local), nil)
 		if err != nil {
 			continue
 		}

@@ -288,7 +288,7 @@ func TestUnpackWritesOverWhatAKilledOneHasLeft(t *testing.T) {
 func TestFilesOfOneDirectoryShareItsHandle(t *testing.T) {
 	root, _ := target(t)
 	u := newUnpacker(root, platform.Linux, Selection{})
-	defer u.cursor.leave()
+	defer u.cursor.Leave()
 	first, err := u.enter("a")
 	require.NoError(t, err)
 	_, err = u.enter(filepath.Join("a", "b", "c"))

@@ -1,4 +1,5 @@
-package batch
+// Package cursor visits the many files of a tree without leaving it.
+package cursor
 
 import (
 	"io/fs"
@@ -7,9 +8,9 @@ import (
 	"slices"
 )
 
-// cursor keeps one directory of a tree open, with those above it. [os.Root] walks each path from the top, which costs more than
-// writing a small file. As a file system, it is the whole tree.
-type cursor struct {
+// Cursor keeps one directory of a tree open, with those above it. [os.Root] walks each path from the top, which costs more than
+// the work on a small file. As a file system, it is the whole tree.
+type Cursor struct {
 	fs.ReadLinkFS
 	open []openDir // the top first
 }
@@ -19,18 +20,19 @@ type openDir struct {
 	name string
 }
 
-func newCursor(top *os.Root) *cursor {
-	return &cursor{top.FS().(fs.ReadLinkFS), []openDir{{top, "."}}}
+// New returns a cursor at the top of a tree. The caller closes top, after [Cursor.Leave].
+func New(top *os.Root) *Cursor {
+	return &Cursor{top.FS().(fs.ReadLinkFS), []openDir{{top, "."}}}
 }
 
 // find returns the place of a directory among the open ones, or -1.
-func (c *cursor) find(name string) int {
+func (c *Cursor) find(name string) int {
 	return slices.IndexFunc(c.open, func(dir openDir) bool { return dir.name == name })
 }
 
-// enter returns a directory, which stays open until one beside or above it is entered. Its name must be clean. Prepare may be nil.
+// Enter returns a directory, which stays open until one beside or above it is entered. Its name must be clean. Prepare may be nil.
 // It is called for each directory on the way that is not open yet.
-func (c *cursor) enter(name string, prepare func(parent *os.Root, name string) error) (*os.Root, error) {
+func (c *Cursor) Enter(name string, prepare func(parent *os.Root, name string) error) (*os.Root, error) {
 	if at := c.find(name); at >= 0 {
 		c.closeFrom(at + 1)
 		return c.open[at].Root, nil
@@ -38,7 +40,7 @@ func (c *cursor) enter(name string, prepare func(parent *os.Root, name string) e
 	if !filepath.IsLocal(name) {
 		return nil, &fs.PathError{Op: "open", Path: name, Err: fs.ErrInvalid}
 	}
-	parent, err := c.enter(filepath.Dir(name), prepare)
+	parent, err := c.Enter(filepath.Dir(name), prepare)
 	if err == nil && prepare != nil {
 		err = prepare(parent, name)
 	}
@@ -56,10 +58,10 @@ func (c *cursor) enter(name string, prepare func(parent *os.Root, name string) e
 	return dir, nil
 }
 
-// leave closes all but the top.
-func (c *cursor) leave() { c.closeFrom(1) }
+// Leave closes all but the top.
+func (c *Cursor) Leave() { c.closeFrom(1) }
 
-func (c *cursor) closeFrom(at int) {
+func (c *Cursor) closeFrom(at int) {
 	for _, dir := range c.open[at:] {
 		dir.Close()
 	}
@@ -67,7 +69,7 @@ func (c *cursor) closeFrom(at int) {
 }
 
 // Lstat implements [fs.ReadLinkFS].
-func (c *cursor) Lstat(name string) (fs.FileInfo, error) {
+func (c *Cursor) Lstat(name string) (fs.FileInfo, error) {
 	name = filepath.FromSlash(name)
 	if at := c.find(filepath.Dir(name)); at >= 0 {
 		return c.open[at].Lstat(filepath.Base(name))
