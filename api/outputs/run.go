@@ -44,7 +44,8 @@ func (a *Collector) Run(ctx context.Context) {
 	var working sync.WaitGroup
 	defer working.Wait()
 	begun := map[string]*work{}
-	for clock.Sleep(ctx, lookPause) {
+	for looked := time.Now(); clock.Sleep(ctx, lookPause-time.Since(looked)); {
+		looked = time.Now()
 		maps.DeleteFunc(begun, func(_ string, w *work) bool { return w.done.Load() })
 		var tasks map[string]task
 		var tick <-chan time.Time
