@@ -29,11 +29,12 @@ func (a *agent) buildEngine() (err error) {
 	throughArchive := func(direct http.RoundTripper) http.RoundTripper {
 		a.archive = archive.New(archive.Config{
 			Host: a.Cfg.Name, Disks: cmp.Or[files.Disks](a.Cfg.Disks, own), Crash: a.Cfg.Crash, Logger: a.Cfg.Logger,
-			Dir:        func(ctx context.Context) (string, error) { return a.files.ArchiveDir(ctx) },
-			EmptyImage: func(ctx context.Context) (string, error) { return a.engine.EmptyImage(ctx) },
-			Claim:      func(purpose disk.Purpose) *disk.Claim { return a.room.Claim(purpose) },
-			CheckCode:  func(ctx context.Context, code string) error { return a.node.Images.CheckCode(ctx, code) },
-			Recall:     func(id string) *archive.Remembered { return a.node.Images.Recall(id) },
+			Dir:         func(ctx context.Context) (string, error) { return a.files.ArchiveDir(ctx) },
+			EmptyImage:  func(ctx context.Context) (string, error) { return a.engine.EmptyImage(ctx) },
+			Claim:       func(purpose disk.Purpose) *disk.Claim { return a.room.Claim(purpose) },
+			MakeRoomFor: func(r *http.Request) { a.engine.MakeRoomFor(r) },
+			CheckCode:   func(ctx context.Context, code string) error { return a.node.Images.CheckCode(ctx, code) },
+			Recall:      func(id string) *archive.Remembered { return a.node.Images.Recall(id) },
 			RestoreImage: func(ctx context.Context, code, id string) (string, error) {
 				return a.node.Images.RestoreImage(ctx, code, id)
 			},

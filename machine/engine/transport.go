@@ -33,9 +33,6 @@ func (rt roundTripper) RoundTrip(req *http.Request) (*http.Response, error) {
 	out := req.WithContext(req.Context()) // a shallow copy: the caller's request stays as it is
 	out.URL, out.Host = &to, "docker"
 	defer rt.e.admitRequest(req)()
-	if rt.e.makeRoom != nil && isCleanUp(req) {
-		rt.e.makeRoom(req.Context())
-	}
 	ended := rt.e.watchRequest(req)
 	resp, err := rt.e.way.RoundTrip(out)
 	ended(resp)
@@ -55,10 +52,13 @@ func (rt roundTripper) RoundTrip(req *http.Request) (*http.Response, error) {
 // cleaningUp matches the requests with which owners save and remove their files, except those that need no space.
 var cleaningUp = regexp.MustCompile(`^DELETE .*/images/|^(GET|HEAD) .*/(archive|export)$|^POST .*/containers/[^/]+/(start|restart)$`)
 
-// isCleanUp reports whether a request must work on a full disk. The engine writes a little for each, and a second attempt
-// would come too late: an engine that fails to remove an image has already forgotten its name.
-func isCleanUp(req *http.Request) bool {
-	return req.Context().Value(trialKey{}) == nil && cleaningUp.MatchString(req.Method+" "+req.URL.Path)
+// MakeRoomFor prepares the engine for a request, if that must work on a full disk. The engine writes a little for each, and a
+// second attempt would come too late: an engine that fails to remove an image has already forgotten its name.
+func (e *Engine) MakeRoomFor(req *http.Request) {
+	isCleanUp := req.Context().Value(trialKey{}) == nil && cleaningUp.MatchString(req.Method+" "+req.URL.Path)
+	if isCleanUp && e.makeRoom != nil {
+		e.makeRoom(req.Context())
+	}
 }
 
 // AwaySuffix ends the target of the dangling link that stands for a volume whose files are on another host.
@@ -89,6 +89,7 @@ type sender struct{ *Engine }
 // connection had been closed by an engine that has ended. net/http does that by itself, but not for
 // a POST.
 func (e sender) RoundTrip(req *http.Request) (*http.Response, error) {
+	e.MakeRoomFor(req)
 	resp, err := e.transport.RoundTrip(req)
 	if err == nil || err.Error() != closedIdle {
 		return resp, err

@@ -78,11 +78,16 @@ func TestRealDisks(t *testing.T) {
 
 func readResultsOnAFullDisk(h2 machine) {
 	h2.want(`ddocker run --name result --node h2 busybox sh -c 'echo accuracy >>/result'`, "")
+	h2.want(`ddocker submit --follow --no-code --name sweep --node h2 --each n=1..11 --parallel 1 busybox sh -c 'echo loss{n} >/result'`, "")
+	h2.await(`docker ps -a --format '{{.Names}}' | grep -c '^sweep-'`, `(?m)^10$`)
 	// Small files take the rest, so that XFS refuses the next one while it still reports free space.
 	h2.want(`fallocate -l $(($(stat -fc %a*%S $data) - 2**21)) $data/big || true
 		while dd if=/dev/zero of=$data/small$((i++)) bs=32k count=1 conv=fsync status=none; do :; done
 		for i in {1..500}; do mkdir $data/directory$i || break; done`, "No space left")
 
+	// The archive answers the first by itself, and needs the engine for the second.
+	h2.want("ddocker cp sweep-1:/result - | tar -xO", "loss1")
+	h2.want("ddocker export sweep-1 | tar -xO result", "loss1")
 	h2.want("ddocker cp result:/result - | tar -xO", "accuracy")
 	h2.want("ddocker start -a result; ddocker rm result", "")
 }

@@ -72,6 +72,7 @@ func (c *call) needs() extra {
 
 // passToStandIn serves a request that does not change the member.
 func (a *Archive) passToStandIn(c *call) (*http.Response, error) {
+	a.cfg.MakeRoomFor(c.Request)
 	s, err := a.borrowStandIn(c.Context(), c.member.id, c.member.id, c.needs())
 	if err != nil {
 		return nil, err
