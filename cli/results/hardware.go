@@ -1,6 +1,7 @@
 package results
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -10,47 +11,48 @@ import (
 )
 
 // hardware is a setting that can differ without the user's doing: the scheduler chooses the GPUs, and a retry may get more memory.
+// The seeds of a sweep are repeats on whatever they have got, so a mean goes by what was asked for.
 type hardware struct {
-	title string
-	// flags are those of submit with which a user chooses it.
+	key Key
+	// flags are those of submit with which a user asks for it.
 	flags []string
 	// describe returns "" for a run that has none of it.
 	describe func(*protocol.Record) string
 }
 
 var allHardware = []hardware{
-	{title: "MODEL", flags: []string{"gpus", "node"}, describe: describeGPUs},
-	{title: "MEMORY", flags: []string{"memory"}, describe: describeMemory},
+	{key: Key{Setup, "MODEL"}, flags: []string{"type", "gpus", "node"}, describe: describeGPUs},
+	{key: Key{Setup, "MEMORY"}, flags: []string{"type", "memory"}, describe: describeMemory},
 }
 
-// addHardware fills in the hardware, and returns the keys in which the runs differ. A difference that no flag has asked for
-// is noted in t.byChance, because the seeds of a sweep are repeats on whichever GPUs they have got.
+func isHardware(k Key) bool {
+	return slices.ContainsFunc(allHardware, func(h hardware) bool { return h.key == k })
+}
+
+// addHardware fills in the hardware, and returns the keys in which the runs differ. A row's template is what it has asked for.
 func (t *Table) addHardware(records []protocol.Record) (differences []Key) {
 	for _, h := range allHardware {
-		k := Key{Setup, h.title}
-		var asked []string
+		var had []string
 		for i, r := range t.Rows {
-			if r.Member.HasRun && !r.lacksRecord {
-				r.cells[k], asked = h.describe(&records[i]), append(asked, h.listAsked(&records[i]))
+			r.templates[h.key] = h.listAsked(&records[i])
+			if r.lacksRecord {
+				r.cells[h.key] = unknownCell
+			} else if r.Member.HasRun {
+				r.cells[h.key] = h.describe(&records[i])
+				had = append(had, r.cells[h.key])
 			}
 		}
 
-		if len(listDistinct(listRaw(t.Rows, k))) < 2 {
-			continue
-		}
-		differences = append(differences, k)
-		if len(slices.Compact(asked)) == 1 {
-			t.byChance = append(t.byChance, k)
+		if len(listDistinct(had)) > 1 {
+			differences = append(differences, h.key)
 		}
 	}
 	return differences
 }
 
-func (t *Table) isByChance(k Key) bool { return slices.Contains(t.byChance, k) }
-
 func (h hardware) listAsked(record *protocol.Record) (asked string) {
 	for _, name := range h.flags {
-		asked += " " + record.Flags[name]
+		asked += fmt.Sprintf("%q", record.Flags[name])
 	}
 	return asked
 }

@@ -52,7 +52,7 @@ func (t *Table) fold(titles []string, describe func(protocol.JobState) string) e
 	}
 
 	t.NoteAbsent()
-	groups := groupRepeats(joinRanks(t.Rows), slices.DeleteFunc(slices.Clone(settings), t.isByChance))
+	groups := groupRepeats(joinRanks(t.Rows), settings)
 	t.Rows = nil
 	for _, group := range groups {
 		row := t.foldGroup(group, settings, metrics, describe)
@@ -179,7 +179,7 @@ func (t *Table) foldGroup(group []*Row, settings, metrics []Key, describe func(p
 	}
 	for _, k := range settings {
 		switch {
-		case t.isByChance(k):
+		case isHardware(k):
 			row.cells[k] = strings.Join(listDistinct(listRaw(counted, k)), ", ")
 		case varies(known, k):
 			row.cells[k] = known[0].templates[k]

@@ -287,17 +287,26 @@ func TestRunsWithOtherCoresAreNotFolded(t *testing.T) {
 
 func TestHardwareKeepsRunsApartOnlyIfItWasAskedFor(t *testing.T) {
 	var c cluster
-	c.submit("a", "t {seed}", "seed=1 -> speed=1", "seed=2 -> speed=3")
+	a := c.submit("a", "t {seed}", "seed=1 -> speed=1", "seed=2 -> speed=3")
 	c.submit("b", "t {seed}", "seed=3 -> speed=8")
-	c.records["a-1"].GPUs, c.records["a-2"].GPUs, c.records["b"].GPUs = []string{"Xp"}, []string{"Xp"}, []string{"A100"}
+	c.records["a-1"].GPUs, c.records["a-2"].GPUs, c.records["b"].GPUs = []string{"Xp"}, []string{"V100"}, []string{"A100"}
 	c.records["a-1"].Resources.MemoryBytes, c.records["a-2"].Resources.MemoryBytes, c.records["b"].Resources.MemoryBytes = 1<<30, 2<<30, 1<<30
 
-	c.want(t, "", "", "NAME|seed|MODEL|MEMORY|STATE|speed", "a-1|1|Xp|1GiB|done|1", "a-2|2|Xp|2GiB|done|3", "b|3|A100|1GiB|done|8")
-	c.want(t, "seed", "", "NAME|MODEL|MEMORY|STATE|N|speed|speed.std", "a-1,a-2,b|A100, Xp|1GiB, 2GiB|done|3|4|3.60555")
+	c.want(t, "", "", "NAME|seed|MODEL|MEMORY|STATE|speed", "a-1|1|Xp|1GiB|done|1", "a-2|2|V100|2GiB|done|3", "b|3|A100|1GiB|done|8")
+	c.want(t, "seed", "", "NAME|MODEL|MEMORY|STATE|N|speed|speed.std", "a-1,a-2,b|A100, V100, Xp|1GiB, 2GiB|done|3|4|3.60555")
 
-	c.records["b"].Flags = map[string]string{"gpus": "1:A100"}
-	c.want(t, "seed", "", "NAME|MODEL|MEMORY|STATE|N|speed|speed.std", "a-1,a-2|Xp|1GiB, 2GiB|done|2|2|1.41421", "b|A100|1GiB|done|1|8|")
-	c.want(t, "seed model", "", "NAME|MEMORY|STATE|N|speed|speed.std", "a-1,a-2,b|1GiB, 2GiB|done|3|4|3.60555")
+	for _, flag := range []string{"gpus", "node", "memory", "type"} {
+		c.records["b"].Flags = map[string]string{flag: "other"}
+		c.want(t, "seed", "", "NAME|MODEL|MEMORY|STATE|N|speed|speed.std", "a-1,a-2|V100, Xp|1GiB, 2GiB|done|2|2|1.41421", "b|A100|1GiB|done|1|8|")
+	}
+	c.want(t, "seed model memory", "", "NAME|STATE|N|speed|speed.std", "a-1,a-2,b|done|3|4|3.60555")
+
+	// A seed that has no hardware yet is still missing from its mean.
+	a.Members[1].State, a.Members[1].HasRun = protocol.JobWaits, false
+	table := c.want(t, "seed", "speed", "NAME|MODEL|STATE|N|speed|speed.std", "b|A100|done|1|8|", "a-1,a-2|Xp|1 done, 1 waits|1|1|")
+	if !table.Rows[1].IsPartial {
+		t.Error("the mean looks whole")
+	}
 }
 
 func TestAMemberThatIsNotDoneIsNeverFirst(t *testing.T) {

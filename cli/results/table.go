@@ -93,9 +93,6 @@ type Table struct {
 	Notes []string
 	// Unread names the members whose cells lack something, because a host has not answered.
 	Unread error
-
-	// byChance are the settings that keep no rows from being folded.
-	byChance []Key
 }
 
 // Query says how to make a table.
