@@ -247,6 +247,11 @@ func (u *unpacker) writeHardLink(local string, h *tar.Header) error {
 		return errSkipped
 	}
 
+	// The new name changes the first one's time of change.
+	if s, isWritten := u.Written[name]; isWritten {
+		s.Changed = 0
+		u.Written[name] = s
+	}
 	if u.isSameFile(first, local) { // a rename would do nothing, and leave the temporary name
 		u.noteStamp(local)
 		return nil

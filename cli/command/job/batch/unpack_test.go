@@ -272,6 +272,18 @@ func TestUnpackKeepsAnEditWithTheOldSizeAndTime(t *testing.T) {
 	}
 }
 
+func TestUnpackTakesItsOwnHardLinkForNoEdit(t *testing.T) {
+	root, list := target(t)
+	s := Selection{Origin: "/out", Written: Written{}}
+	for _, entries := range [][]string{{"out/best=1", "out/last=>out/best"}, {"out/last=2"}, {"out/best=3"}} {
+		_, err := Unpack(bytes.NewReader(pack(append([]string{"out/"}, entries...)...)), root, platform.Linux, s)
+		require.NoError(t, err)
+	}
+	if got := list(); got != "in/best=3 in/last=2 other=mine" {
+		t.Errorf("there is %s", got)
+	}
+}
+
 func TestUnpackWritesOverWhatAKilledOneHasLeft(t *testing.T) {
 	root, list := target(t)
 	for _, name := range []string{"file", "hard", "link"} {
