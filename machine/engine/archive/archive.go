@@ -39,7 +39,7 @@ type Config struct {
 	EmptyImage func(context.Context) (string, error)
 	// Claim is that of the host's [disk.Room].
 	Claim func(disk.Purpose) *disk.Claim
-	// MakeRoomFor is that of the engine. A stand-in needs the room before its request reaches the engine.
+	// MakeRoomFor is that of the engine. A stand-in and its image need the room before their request reaches the engine.
 	MakeRoomFor func(*http.Request)
 	// RestoreImage makes the engine have a member's image, and returns its reference.
 	RestoreImage func(ctx context.Context, code, imageID string) (ref string, err error)

@@ -52,6 +52,7 @@ func (a *Archive) download(w http.ResponseWriter, c *call) error {
 	} else if stack.Fault != nil {
 		return stack.Fault
 	} else if needsEngine != nil {
+		a.cfg.MakeRoomFor(c.Request)
 		if _, stack.Fault = a.restoreImage(ctx, m); stack.Fault == nil {
 			return errNeedsEngine
 		}
