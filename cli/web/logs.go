@@ -91,7 +91,7 @@ func (s *Server) listEarlierAttempts(ctx context.Context, name string) (earlier 
 		}
 		for i, a := range m.Attempts {
 			hasNext := i+1 < len(m.Attempts)
-			if hasNext && a.EndedTime.IsZero() { // it was lost with its host
+			if hasNext && a.ExitCode == nil { // it was lost with its host, so its end is only an estimate
 				a.EndedTime = m.Attempts[i+1].StartedTime.Add(-time.Second)
 			}
 			// The present run is listed only once its start is confirmed.

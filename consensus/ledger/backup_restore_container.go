@@ -308,6 +308,7 @@ func (l *Ledger) beginContainerRestore(plan *ContainerRestorePlan, c *RestoreCon
 		l.lift(old)
 	}
 	p := plan.newPlacement()
+	l.keepOlderRun(old, p)
 	if plan.Failover {
 		p.loseAttempt(l.at.UTC())
 		l.orderStart(p, plan)

@@ -86,3 +86,14 @@ func TestAnAttemptThatIsLostWithItsHostCounts(t *testing.T) {
 		}
 	}
 }
+
+func TestALostRunFromBeforeLevel36KeepsItsHost(t *testing.T) {
+	s := playFailover(t, copiedJob+"wait 5")
+	job := s.ledger.Placement("p").Job
+	job.Setup, job.Attempts = nil, nil
+
+	p := s.all("failover p; advanceto p done new=d")
+	if attempts := s.ledger.AttemptsOf(p); len(attempts) != 1 || attempts[0].Host != "h1" || attempts[0].Length() < 5*time.Minute {
+		t.Errorf("there are %+v", attempts)
+	}
+}
