@@ -16,6 +16,3 @@ func HasHardLinks(dir *os.Root, name string) bool {
 	var info syscall.ByHandleFileInformation
 	return syscall.GetFileInformationByHandle(syscall.Handle(file.Fd()), &info) == nil && info.NumberOfLinks > 1
 }
-
-// CountNames returns how many names a file has, or 0 if its description does not tell.
-func CountNames(os.FileInfo) int { return 0 }

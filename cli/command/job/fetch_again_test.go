@@ -131,7 +131,7 @@ func (g *changingCluster) fetch(t *testing.T, from, dir string) (result string, 
 	for _, entry := range entries {
 		name := filepath.Join(dir, "fit", entry.Name())
 		content, _ := os.ReadFile(name)
-		if strings.HasSuffix(name, "~1") && strings.HasPrefix(string(content), "WEIGHTS") { // the user's edit
+		if isEdit := strings.HasPrefix(string(content), "WEIGHTS") || string(content) == "weight"; isEdit && strings.Contains(entry.Name(), "~") {
 			continue
 		}
 		info, _ := os.Stat(name)
@@ -198,6 +198,23 @@ func TestARepeatedFetchCopiesOnlyChangesAndEndsLikeAFirstOne(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestAFetchKeepsEditsOfAFileThatHasGrown(t *testing.T) {
+	g, dir := newChangingCluster(t), t.TempDir()
+	local := filepath.Join(dir, "fit", "w")
+	g.fetch(t, "out/w", dir)
+	g.change(func() { g.files["w"] += "123" })
+	g.fetch(t, "out/w", dir)
+
+	for i, edit := range []string{"WEIGHTS123", "weight"} {
+		require.NoError(t, os.WriteFile(local, []byte(edit), 0o666))
+		require.NoError(t, os.Chtimes(local, g.time, g.time))
+		g.fetch(t, "out/w", dir)
+		if kept, err := os.ReadFile(fmt.Sprint(local, "~", i+1)); string(kept) != edit {
+			t.Errorf("of %q it has kept %q: %v", edit, kept, err)
+		}
 	}
 }
 

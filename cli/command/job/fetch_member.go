@@ -99,6 +99,7 @@ func (f *fetcher) unpack(ctx context.Context, m *fetchedMember, from string, s b
 		list.Run = protocol.NewRecord(m.job, &m.Member, nil)
 	}
 	s.Origin, s.File, s.ReplacesLinks, s.Written, s.Receipt = from, request.file, true, list.Written, request.receipt
+	s.Save = func() error { return list.Save(root, m.source.dir) }
 	s.Tell = func(sentence string) { fmt.Fprintln(f.a.Stderr, sentence) }
 
 	err = apiclient.Transfer(ctx, func(ctx context.Context, watch func(io.Reader) io.Reader) error {
@@ -110,7 +111,7 @@ func (f *fetcher) unpack(ctx context.Context, m *fetchedMember, from string, s b
 		f.a.PassWarning(answer.Header)
 
 		// Even after a kill, the next fetch must know whose files these are.
-		if err := cmp.Or(list.Save(root, m.source.dir), root.MkdirAll(m.source.dir, 0o777)); err != nil {
+		if err := cmp.Or(s.Save(), root.MkdirAll(m.source.dir, 0o777)); err != nil {
 			return err
 		}
 		dir, err := root.OpenRoot(m.source.dir)
@@ -129,7 +130,7 @@ func (f *fetcher) unpack(ctx context.Context, m *fetchedMember, from string, s b
 		if gap != "" && (err == nil || errors.Is(err, io.ErrUnexpectedEOF)) {
 			m.gaps, err = append(m.gaps, gap), nil
 		}
-		return cmp.Or(err, list.Save(root, m.source.dir))
+		return cmp.Or(err, s.Save())
 	})
 	return got, err
 }

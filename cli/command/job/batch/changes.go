@@ -83,6 +83,18 @@ func (u *unpacker) appendTail(name string, h *tar.Header, tail io.Reader) error 
 	if err != nil || !is.Mode().IsRegular() || strconv.FormatInt(is.Size(), 10) != h.PAXRecords[protocol.RecordOffset] {
 		return errChangedHere
 	}
+
+	was := u.Written[filepath.ToSlash(name)]
+	if hasStart := was.Size == is.Size() && was.Sum != 0; hasStart {
+		u.content.sum = was.Sum
+	} else {
+		u.content.lacksStart = is.Size() > 0
+	}
+
+	// The user has cut off its end, which is an edit like any other.
+	if h.Size > 0 && is.Size() < was.Size {
+		return u.replace(name, func(dir *os.Root, temporary string) error { return u.copyFile(name, dir, temporary, h, tail) })
+	}
 	defer u.noteStamp(name) // also after an error, the file is the start of the container's
 
 	mode := u.probeMode(name, modeOf(h))

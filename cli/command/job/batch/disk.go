@@ -45,18 +45,30 @@ func isBelowLink(dir *os.Root, name string) bool {
 // enter returns a directory, which it makes if necessary.
 func (u *unpacker) enter(name string) (*os.Root, error) { return u.cursor.Enter(name, u.makeDir) }
 
-// makeDir makes a directory in its parent. With ReplacesLinks it removes a link in its place, so that nothing is written into the
-// link's former target. A link that leads out of the tree is the user's own, and stays.
+// makeDir makes a directory in its parent. A file in its place gives way, as it does to another file. With ReplacesLinks so does a
+// link, so that nothing is written into its former target. A link that leads out of the tree is the user's own, and stays.
 func (u *unpacker) makeDir(parent *os.Root, name string) error {
 	base := filepath.Base(name)
 	err := parent.Mkdir(base, 0o777)
 	if !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	if target, err := parent.Readlink(base); err != nil || !u.ReplacesLinks || !pointsInside(name, target) {
+
+	info, err := parent.Lstat(base)
+	if err != nil || info.IsDir() {
+		return err
+	}
+	target, _ := parent.Readlink(base) // empty for all that is no link
+	isOldLink := target != "" && u.ReplacesLinks && pointsInside(name, target)
+	switch {
+	case isOldLink, info.Mode().IsRegular() && u.isAsWritten(parent, name, info):
+		err = parent.Remove(base)
+	case info.Mode().IsRegular():
+		err = u.renameOwn(parent, name)
+	default:
 		return nil
 	}
-	if err := parent.Remove(base); err != nil {
+	if err != nil {
 		return err
 	}
 	return parent.Mkdir(base, 0o777)

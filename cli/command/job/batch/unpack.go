@@ -16,7 +16,6 @@ import (
 	"strings"
 	"time"
 
-	"ddocker/cli/code"
 	"ddocker/cli/console"
 	"ddocker/cli/platform"
 	"ddocker/internal/cursor"
@@ -37,6 +36,8 @@ type Selection struct {
 	// Written is what earlier archives have put into the directory, and gets the files of this one. It may be nil if the
 	// archive has each name only once.
 	Written Written
+	// Save stores Written when the archive pauses, because a fetch that follows a job may well be killed. It may be nil.
+	Save func() error
 	// Receipt gets all entries that are written. It may be nil, and needs Written.
 	Receipt *Receipt
 	// Tell gets a sentence for each file that has got another name, because it would have been lost. It may be nil.
@@ -79,7 +80,8 @@ type unpacker struct {
 	system platform.System
 	top    string // the archive's directory with a slash, or empty if it has none
 
-	showsChanges bool // see [code.ShowsChanges]
+	content   summedReader // of the present entry
+	isUnsaved bool         // Written has changed since the last Save
 
 	spellings spellings
 	modes     map[fs.FileMode]fs.FileMode // see probeMode
@@ -101,7 +103,6 @@ func newUnpacker(dir *os.Root, system platform.System, s Selection) *unpacker {
 	return &unpacker{
 		Selection: s, dir: dir, cursor: at, buffer: make([]byte, 64<<10), system: system, spellings: spellings{disk: at, isExact: map[string]bool{}},
 		modes: map[fs.FileMode]fs.FileMode{}, dirTimes: map[string]time.Time{}, isListed: map[string]bool{},
-		showsChanges: code.ShowsChanges(dir.Name()),
 	}
 }
 
@@ -122,6 +123,9 @@ func (u *unpacker) run(in *tar.Reader) error {
 			unchanged, _ := strconv.Atoi(h.PAXRecords[protocol.RecordUnchanged])
 			u.Matches += unchanged
 			u.cursor.Leave() // until the next changes come, the user may move or delete the directory
+			if err := u.saveWritten(); err != nil {
+				return err
+			}
 		case protocol.MatchPath(u.Pattern, u.relative(h.Name)):
 			u.Matches++
 			if err := u.take(h, in); err != nil {
@@ -147,7 +151,8 @@ func (u *unpacker) place(entry string) (base, below string) {
 func (u *unpacker) take(h *tar.Header, content io.Reader) error {
 	base, below := u.place(h.Name)
 	name := path.Join(base, below)
-	err := u.write(h, content, base, below)
+	u.content = summedReader{Reader: content}
+	err := u.write(h, &u.content, base, below)
 	isSkipped := err == errSkipped || h.Typeflag == tar.TypeSymlink && errors.Is(err, platform.ErrNoLinks)
 	switch {
 	case err == nil:
@@ -247,11 +252,7 @@ func (u *unpacker) writeHardLink(local string, h *tar.Header) error {
 		return errSkipped
 	}
 
-	// The new name changes the first one's time of change.
-	if s, isWritten := u.Written[name]; isWritten {
-		s.Changed = 0
-		u.Written[name] = s
-	}
+	u.content.sum = u.Written[name].Sum
 	if u.isSameFile(first, local) { // a rename would do nothing, and leave the temporary name
 		u.noteStamp(local)
 		return nil

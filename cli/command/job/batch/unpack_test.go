@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"ddocker/cli/code"
 	"ddocker/cli/platform"
+	"ddocker/protocol"
 	"ddocker/test/require"
 )
 
@@ -142,9 +142,6 @@ func TestUnpackFollowsAChangeOfKind(t *testing.T) {
 			t.Errorf("%+v: after %v there is %s", s, err, list())
 		}
 
-		if _, err := Unpack(bytes.NewReader(pack("out/", "out/file/w=5")), root, platform.Linux, s); err == nil || list() != want {
-			t.Errorf("%+v: a directory has replaced a file: %s", s, list())
-		}
 		_, err := Unpack(bytes.NewReader(pack("out/", "out/last->e1")), root, platform.Linux, Selection{})
 		if err == nil || !strings.Contains(err.Error(), "move it away") || list() != want {
 			t.Errorf("after %v there is %s", err, list())
@@ -253,34 +250,47 @@ func TestUnpackKeepsAnEditWithTheOldSizeAndTime(t *testing.T) {
 	unpack("1")
 	written, err := root.Stat("edited")
 	require.NoError(t, err)
-	// The clock that dates files has steps.
-	for info := written; code.ChangeTime(info) == code.ChangeTime(written); {
-		require.NoError(t, root.WriteFile("edited", []byte("X"), 0o666))
-		require.NoError(t, root.Chtimes("edited", written.ModTime(), written.ModTime()))
-		info, err = root.Stat("edited")
-		require.NoError(t, err)
-	}
+	require.NoError(t, root.WriteFile("edited", []byte("X"), 0o666))
+	require.NoError(t, root.Chtimes("edited", written.ModTime(), written.ModTime()))
+	require.NoError(t, root.Chmod("first", 0o600))
 	unpack("2")
 
-	// Other disks have only the size and the time.
-	kept := ""
-	if code.ShowsChanges(root.Name()) {
-		kept = "in/edited~1=X "
-	}
-	if got := list(); got != "in/edited=2 "+kept+"in/first=2 in/second=2 in/third=2 other=mine" {
+	if got := list(); got != "in/edited=2 in/edited~1=X in/first=2 in/second=2 in/third=2 other=mine" {
 		t.Errorf("there is %s", got)
 	}
 }
 
-func TestUnpackTakesItsOwnHardLinkForNoEdit(t *testing.T) {
+func TestAFileGivesWayToADirectory(t *testing.T) {
 	root, list := target(t)
 	s := Selection{Origin: "/out", Written: Written{}}
-	for _, entries := range [][]string{{"out/best=1", "out/last=>out/best"}, {"out/last=2"}, {"out/best=3"}} {
-		_, err := Unpack(bytes.NewReader(pack(append([]string{"out/"}, entries...)...)), root, platform.Linux, s)
+	require.NoError(t, root.WriteFile("made", []byte("mine"), 0o666))
+	for _, entries := range [][]string{{"out/", "out/last=1"}, {"out/", "out/last/", "out/last/w=2", "out/made/w=3"}} {
+		_, err := Unpack(bytes.NewReader(pack(entries...)), root, platform.Linux, s)
 		require.NoError(t, err)
 	}
-	if got := list(); got != "in/best=3 in/last=2 other=mine" {
+	if got := list(); got != "in/last/w=2 in/made/w=3 in/made~1=mine other=mine" {
 		t.Errorf("there is %s", got)
+	}
+}
+
+func TestWrittenIsSavedAtEachPauseAfterAChange(t *testing.T) {
+	var archive bytes.Buffer
+	w := tar.NewWriter(&archive)
+	for _, name := range []string{"a", "", "", "b", "c", ""} {
+		h := &tar.Header{Name: name}
+		if name == "" {
+			h = &tar.Header{Typeflag: tar.TypeXGlobalHeader, PAXRecords: map[string]string{protocol.RecordUnchanged: "0"}}
+		}
+		require.NoError(t, w.WriteHeader(h))
+	}
+	require.NoError(t, w.Close())
+
+	var saved []int
+	root, _ := target(t)
+	s := Selection{Written: Written{}}
+	s.Save = func() error { saved = append(saved, len(s.Written)); return nil }
+	if _, err := Unpack(&archive, root, platform.Linux, s); err != nil || !slices.Equal(saved, []int{1, 3}) {
+		t.Errorf("it has saved %v files: %v", saved, err)
 	}
 }
 

@@ -6,13 +6,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 
-	"ddocker/cli/code"
-	"ddocker/cli/platform"
 	"ddocker/protocol"
 )
 
@@ -25,26 +24,49 @@ type Written map[string]stamp
 type stamp struct {
 	Origin     string // as in [Selection]
 	Size, Time int64
-	// Changed shows an edit after which the time was put back. It is 0 if the disk does not tell, and for a file with several
-	// names, because it changes with each of them.
-	Changed int64 `json:",omitzero"`
+	// Sum shows an edit after which the time was put back. It is 0 if it is not known.
+	Sum uint32 `json:",omitzero"`
 }
 
-func (u *unpacker) stampOf(info fs.FileInfo) stamp {
-	s := stamp{Origin: u.Origin, Size: info.Size(), Time: info.ModTime().UnixNano()}
-	if u.showsChanges && platform.CountNames(info) == 1 {
-		s.Changed = code.ChangeTime(info)
-	}
-	return s
+func (u *unpacker) stampOf(info fs.FileInfo, sum uint32) stamp {
+	return stamp{Origin: u.Origin, Size: info.Size(), Time: info.ModTime().UnixNano(), Sum: sum}
 }
 
-// isAsWritten reports whether an earlier copy of the same path has written a file, and nothing has changed it since.
-func (u *unpacker) isAsWritten(name string, info fs.FileInfo) bool {
-	was, is := u.Written[filepath.ToSlash(name)], u.stampOf(info)
-	if was.Changed == 0 || is.Changed == 0 {
-		was.Changed = is.Changed
+// summedReader makes the Sum of a [stamp]. CRC-32C costs almost nothing, and can go on from the sum of a file's start.
+type summedReader struct {
+	io.Reader
+	sum uint32
+	// lacksStart says that the sum of the file's start is not known.
+	lacksStart bool
+}
+
+func (r *summedReader) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	if !r.lacksStart {
+		r.sum = crc32.Update(r.sum, crc32.MakeTable(crc32.Castagnoli), p[:n])
 	}
-	return was == is
+	return n, err
+}
+
+// isAsWritten reports whether an earlier copy of the same path has written a file, and nobody has changed it since. Dir has it.
+func (u *unpacker) isAsWritten(dir *os.Root, name string, info fs.FileInfo) bool {
+	was := u.Written[filepath.ToSlash(name)]
+	if was != u.stampOf(info, was.Sum) {
+		return false
+	}
+	return was.Sum == 0 || isMissingOr(dir, filepath.Base(name), func(file io.Reader) bool {
+		content := summedReader{Reader: file}
+		_, err := io.Copy(io.Discard, &content)
+		return err == nil && content.sum == was.Sum
+	})
+}
+
+func (u *unpacker) saveWritten() error {
+	if !u.isUnsaved || u.Save == nil {
+		return nil
+	}
+	u.isUnsaved = false
+	return u.Save()
 }
 
 func (u *unpacker) noteStamp(name string) {
@@ -53,7 +75,7 @@ func (u *unpacker) noteStamp(name string) {
 	}
 	name = filepath.ToSlash(name)
 	if info, err := u.cursor.Lstat(name); err == nil {
-		u.Written[name] = u.stampOf(info)
+		u.Written[name], u.isUnsaved = u.stampOf(info, u.content.sum), true
 		u.Receipt.note(name, info)
 	}
 }
@@ -85,10 +107,15 @@ func (u *unpacker) keepOwn(dir *os.Root, name, newer string) error {
 		return nil
 	case err != nil:
 		return err
-	case info.IsDir(), u.isAsWritten(name, info), haveSameContent(dir, base, newer):
+	case info.IsDir(), u.isAsWritten(dir, name, info), haveSameContent(dir, base, newer):
 		return nil
 	}
+	return u.renameOwn(dir, name)
+}
 
+// renameOwn gives a file in dir a free name.
+func (u *unpacker) renameOwn(dir *os.Root, name string) error {
+	base := filepath.Base(name)
 	kept := findFreeName(dir, base)
 	if err := dir.Rename(base, kept); err != nil {
 		return err
