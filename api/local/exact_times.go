@@ -33,8 +33,13 @@ type exactTimes struct {
 
 type exactTimesKey struct{}
 
-// withExactTimes prepares a request with [protocol.QueryExactTimes] for editArchive. If the files are out of reach, the times stay
-// as the engine gives them.
+// findExactTimes returns nil unless the request has asked for them.
+func findExactTimes(ctx context.Context) *exactTimes {
+	times, _ := ctx.Value(exactTimesKey{}).(*exactTimes)
+	return times
+}
+
+// withExactTimes prepares a request with [protocol.QueryExactTimes]. If the files are out of reach, the times stay as the engine gives them.
 func (l *Local) withExactTimes(r *http.Request, id string) *http.Request {
 	ctx, query := r.Context(), r.URL.Query()
 	var in struct {
@@ -59,8 +64,16 @@ func (t *exactTimes) refine(inside string, seconds time.Time) time.Time {
 	if t == nil {
 		return seconds
 	}
+	return t.refineAt(path.Join(t.asked, inside), seconds)
+}
 
-	at, mount := path.Join(t.asked, inside), "/"
+// refineAt is refine for a whole path in the container.
+func (t *exactTimes) refineAt(at string, seconds time.Time) time.Time {
+	if t == nil {
+		return seconds
+	}
+
+	mount := "/"
 	for target := range t.dirs {
 		if len(target) > len(mount) && request.BelowAny(at, []string{target}) {
 			mount = target

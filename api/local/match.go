@@ -20,7 +20,7 @@ func editArchive(r *http.Response) {
 	_, route := wire.SplitVersion(r.Request.URL.Path)
 	pattern := r.Request.URL.Query().Get(protocol.QueryMatch)
 	isPlainArchive := archivePath.MatchString(route) && r.StatusCode == http.StatusOK && r.Header.Get("Content-Encoding") == ""
-	times, _ := r.Request.Context().Value(exactTimesKey{}).(*exactTimes)
+	times := findExactTimes(r.Request.Context())
 	isAsked := pattern != "" || times != nil
 	if !isAsked || r.Request.Method != http.MethodGet || !isPlainArchive {
 		return

@@ -254,6 +254,9 @@ func (t *tree) download(w http.ResponseWriter, r *http.Request, asked, at string
 
 // writeArchive writes the file at a path under a name, and then the mounts below it.
 func (t *tree) writeArchive(w io.Writer, top, name string) error {
+	times := findExactTimes(t.ctx)
+	defer times.close()
+
 	out, first := tar.NewWriter(w), t.mountOf(top)
 	rename := func(at string) string {
 		if at == top {
@@ -273,6 +276,7 @@ func (t *tree) writeArchive(w io.Writer, top, name string) error {
 			if t.mountOf(at) != m || !t.shared.opens(at, h.Typeflag == tar.TypeDir) || linksToHidden {
 				return nil
 			}
+			h.ModTime = times.refineAt(at, h.ModTime)
 			if h.Name, h.Format = rename(at), tar.FormatPAX; h.Typeflag == tar.TypeDir {
 				h.Name = strings.TrimSuffix(h.Name, "/") + "/"
 			} else if h.Typeflag == tar.TypeLink {
