@@ -768,7 +768,7 @@ const plays = {
     await click(alice, 'Compare with other runs');
     await click(alice, 'Sort by WD');
     await click(alice, 'Sort by loss');
-    assert.deepEqual(await rows(), ['try.1-1;1;1;done;11', 'try-1;1;2;done;21', 'try.1-2;10;1;failed;110', 'try-2;10;2;done;210']);
+    assert.deepEqual(await rows(), ['try.1-1;1;1;done;11', 'try-1;1;2;done;21', 'try-2;10;2;done;210', 'try.1-2;10;1;failed;110']);
     assert.deepEqual(await rows(), printed().map(cells => cells.join(';')));
 
     await alice.getByLabel('seed', { exact: true }).check();

@@ -6,9 +6,9 @@ mkdir -p "$site/python/bin"
 install /dev/stdin "$site/python/bin/python" <<'END'
 #!/bin/sh
 case $* in
-  '-m venv '*) mkdir -p /opt/env/bin; cp "$0" /opt/env/bin/ ;;
-  '-m pip '* | '- '*) ;;
-  -) cat requirements.txt ;;
+  '-m venv '*) mkdir -p /opt/env/bin; cp "$0" /opt/env/bin/; ln -s python /opt/env/bin/python3 ;;
+  '-B '*' finish') cat requirements.txt ;;
+  '-m pip '* | '-B '* | '-ISc '*) ;;
   *) exec sh "$@" ;;
 esac
 END
