@@ -208,7 +208,7 @@ func TestAFetchKeepsEditsOfAFileThatHasGrown(t *testing.T) {
 	g.change(func() { g.files["w"] += "123" })
 	g.fetch(t, "out/w", dir)
 
-	for i, edit := range []string{"WEIGHTS123", "weight"} {
+	for i, edit := range []string{"WEIGHTS123", "weight", "WEIGHTS456"} {
 		require.NoError(t, os.WriteFile(local, []byte(edit), 0o666))
 		require.NoError(t, os.Chtimes(local, g.time, g.time))
 		g.fetch(t, "out/w", dir)

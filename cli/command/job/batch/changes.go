@@ -78,24 +78,30 @@ func ReadKnown(root *os.Root, name string, r *Receipt) (known protocol.KnownFile
 
 // appendTail gives a file the rest of its content, which may be empty, and its mode and time. It works in place, because programs
 // such as TensorBoard keep the file open.
-func (u *unpacker) appendTail(name string, h *tar.Header, tail io.Reader) error {
+func (u *unpacker) appendTail(name string, h *tar.Header, tail io.Reader) (err error) {
 	is, err := u.dir.Lstat(name)
 	if err != nil || !is.Mode().IsRegular() || strconv.FormatInt(is.Size(), 10) != h.PAXRecords[protocol.RecordOffset] {
 		return errChangedHere
 	}
 
 	was := u.Written[filepath.ToSlash(name)]
-	if hasStart := was.Size == is.Size() && was.Sum != 0; hasStart {
-		u.content.sum = was.Sum
-	} else {
-		u.content.lacksStart = is.Size() > 0
+	u.content.sum = was.Sum
+	if was.Sum == 0 || was != u.stampOf(is, was.Sum) {
+		u.content.sum = readSum(u.dir, name)
 	}
 
-	// The user has cut off its end, which is an edit like any other.
-	if h.Size > 0 && is.Size() < was.Size {
+	// The user has cut off its end, which is an edit like any other. An empty file has nothing to keep.
+	if isShortened := 0 < is.Size() && is.Size() < was.Size; isShortened && h.Size > 0 {
 		return u.replace(name, func(dir *os.Root, temporary string) error { return u.copyFile(name, dir, temporary, h, tail) })
 	}
-	defer u.noteStamp(name) // also after an error, the file is the start of the container's
+
+	// Also after an error, the file is the start of the container's. It may lack some of what was read.
+	defer func() {
+		if err != nil {
+			u.content.sum = readSum(u.dir, name)
+		}
+		u.noteStamp(name)
+	}()
 
 	mode := u.probeMode(name, modeOf(h))
 	if h.Size == 0 && is.Mode().Perm() == mode && is.ModTime().Equal(h.ModTime) {

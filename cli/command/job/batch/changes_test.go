@@ -17,14 +17,19 @@ import (
 	"ddocker/test/require"
 )
 
-func unpackTail(t *testing.T, root *os.Root, name string, offset int, tail string, mode int64, at time.Time) {
+func packTail(t *testing.T, name string, offset int, tail string, mode int64, at time.Time) []byte {
 	t.Helper()
 	var archive bytes.Buffer
 	w := tar.NewWriter(&archive)
 	require.NoError(t, w.WriteHeader(&tar.Header{Format: tar.FormatPAX, Name: name, Size: int64(len(tail)), Mode: mode, ModTime: at, PAXRecords: map[string]string{protocol.RecordOffset: fmt.Sprint(offset)}}))
 	w.Write([]byte(tail))
 	require.NoError(t, w.Close())
-	if _, err := Unpack(&archive, root, platform.Linux, Selection{}); err != nil {
+	return archive.Bytes()
+}
+
+func unpackTail(t *testing.T, root *os.Root, name string, offset int, tail string, mode int64, at time.Time) {
+	t.Helper()
+	if _, err := Unpack(bytes.NewReader(packTail(t, name, offset, tail, mode, at)), root, platform.Linux, Selection{}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -50,6 +55,47 @@ func TestATailLeavesOtherNamesOfTheFileAlone(t *testing.T) {
 	unpackTail(t, root, "log", 1, "b", 0o644, time.Unix(1e9, 0))
 	if list() != "in/log=ab in/snapshot=a other=mine" {
 		t.Errorf("there is %s", list())
+	}
+}
+
+func TestATailLeavesNoNeedlessCopy(t *testing.T) {
+	for what, c := range map[string]struct {
+		local  string
+		breaks bool
+	}{"emptied by a power cut": {local: ""}, "broken off": {local: "ab", breaks: true}} {
+		root, list := target(t)
+		s := Selection{Written: Written{}}
+		unpack := func(archive []byte) error {
+			_, err := Unpack(bytes.NewReader(archive), root, platform.Linux, s)
+			return err
+		}
+		require.NoError(t, unpack(pack("log=ab")))
+		require.NoError(t, root.WriteFile("log", []byte(c.local), 0o666))
+		require.NoError(t, root.Link("log", "snapshot"))
+
+		archive := packTail(t, "log", len(c.local), "tail", 0o644, time.Unix(1e9, 0))
+		if c.breaks {
+			archive = archive[:bytes.LastIndex(archive, []byte("tail"))+2]
+		}
+		if err := unpack(archive); (err != nil) != c.breaks {
+			t.Errorf("%s: %v", what, err)
+		}
+		if err := unpack(pack("log=new")); err != nil || list() != "in/log=new in/snapshot="+c.local+" other=mine" {
+			t.Errorf("%s: after %v there is %s", what, err, list())
+		}
+	}
+}
+
+func TestTwoFetchesKeepEachOthersFilesInTheList(t *testing.T) {
+	root, _ := target(t)
+	follower, other := ReadFetchList(root, "m"), ReadFetchList(root, "m")
+	for size := range int64(3) {
+		follower.Written["events"], other.Written["last.pt"] = stamp{Size: size + 1}, stamp{Size: size + 10}
+		require.NoError(t, other.Save(root, "m"))
+		require.NoError(t, follower.Save(root, "m"))
+	}
+	if got := ReadFetchList(root, "m").Written; !maps.Equal(got, Written{"events": {Size: 3}, "last.pt": {Size: 12}}) {
+		t.Errorf("the list has %v", got)
 	}
 }
 

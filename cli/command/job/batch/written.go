@@ -9,6 +9,7 @@ import (
 	"hash/crc32"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 
@@ -36,16 +37,24 @@ func (u *unpacker) stampOf(info fs.FileInfo, sum uint32) stamp {
 type summedReader struct {
 	io.Reader
 	sum uint32
-	// lacksStart says that the sum of the file's start is not known.
-	lacksStart bool
 }
 
 func (r *summedReader) Read(p []byte) (int, error) {
 	n, err := r.Reader.Read(p)
-	if !r.lacksStart {
-		r.sum = crc32.Update(r.sum, crc32.MakeTable(crc32.Castagnoli), p[:n])
-	}
+	r.sum = crc32.Update(r.sum, crc32.MakeTable(crc32.Castagnoli), p[:n])
 	return n, err
+}
+
+// readSum returns the Sum of a file, or 0 if it cannot be read.
+func readSum(dir *os.Root, name string) (sum uint32) {
+	isMissingOr(dir, name, func(file io.Reader) bool {
+		content := summedReader{Reader: file}
+		if _, err := io.Copy(io.Discard, &content); err == nil {
+			sum = content.sum
+		}
+		return true
+	})
+	return sum
 }
 
 // isAsWritten reports whether an earlier copy of the same path has written a file, and nobody has changed it since. Dir has it.
@@ -54,11 +63,7 @@ func (u *unpacker) isAsWritten(dir *os.Root, name string, info fs.FileInfo) bool
 	if was != u.stampOf(info, was.Sum) {
 		return false
 	}
-	return was.Sum == 0 || isMissingOr(dir, filepath.Base(name), func(file io.Reader) bool {
-		content := summedReader{Reader: file}
-		_, err := io.Copy(io.Discard, &content)
-		return err == nil && content.sum == was.Sum
-	})
+	return was.Sum == 0 || was.Sum == readSum(dir, filepath.Base(name))
 }
 
 func (u *unpacker) saveWritten() error {
@@ -168,6 +173,8 @@ type FetchList struct {
 	Written Written
 	// Receipts are by what their fetches have asked for.
 	Receipts map[string]*Receipt
+
+	stored Written // as it was last read or saved
 }
 
 // ReadFetchList returns what can be read of a member's list.
@@ -183,11 +190,19 @@ func ReadFetchList(dir *os.Root, member string) FetchList {
 	if l.Receipts == nil {
 		l.Receipts = map[string]*Receipt{}
 	}
+	l.stored = maps.Clone(l.Written)
 	return l
 }
 
-// Save writes the list of a member.
-func (l FetchList) Save(dir *os.Root, member string) error {
+// Save writes the list of a member. It keeps the files that a fetch beside this one has added meanwhile.
+func (l *FetchList) Save(dir *os.Root, member string) error {
+	for name, s := range ReadFetchList(dir, member).Written {
+		if l.Written[name] == l.stored[name] {
+			l.Written[name] = s
+		}
+	}
+	l.stored = maps.Clone(l.Written)
+
 	return replace(dir, "."+member+listSuffix, func(temporary string) error {
 		return writeFile(dir, temporary, 0o666, func(file *os.File) error {
 			values := json.NewEncoder(file)
