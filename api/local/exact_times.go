@@ -13,8 +13,8 @@ import (
 
 	"ddocker/api/request"
 	"ddocker/api/wire"
-	"ddocker/internal/cursor"
 	"ddocker/protocol"
+	"ddocker/protocol/cursor"
 )
 
 // Engines cut the times in their archives down to seconds. A training can write several checkpoints in one second, and the next

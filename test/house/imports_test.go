@@ -210,7 +210,6 @@ var layers = map[string]int{
 	"sched":                 1,
 	"settings":              2,
 	"internal/crash":        1,
-	"internal/cursor":       1,
 	"internal/keyed":        1,
 	"internal/clock":        1,
 	"internal/socket":       1,

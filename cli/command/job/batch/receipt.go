@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"ddocker/cli/code"
-	"ddocker/internal/cursor"
+	"ddocker/protocol/cursor"
 )
 
 // Receipt is what a whole fetch has left on this machine. A repeated fetch has nothing to do while the receipt holds, and the

@@ -18,8 +18,8 @@ import (
 
 	"ddocker/cli/console"
 	"ddocker/cli/platform"
-	"ddocker/internal/cursor"
 	"ddocker/protocol"
+	"ddocker/protocol/cursor"
 	"ddocker/protocol/filestream"
 )
 

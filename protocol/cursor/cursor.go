@@ -1,4 +1,4 @@
-// Package cursor visits the many files of a tree without leaving it.
+// Package cursor visits the many files of a tree without leaving it. A host reads a fetch with it, and the client writes one.
 package cursor
 
 import (
