@@ -152,7 +152,7 @@ func TestARepeatedFetchAsksForNoArchiveUntilEitherSideChanges(t *testing.T) {
 			require.NoError(t, os.WriteFile(local, []byte(strings.ToUpper(g.files["w"])), 0o666))
 			require.NoError(t, os.Chtimes(local, g.time, g.time))
 		},
-		"protected here": func() { require.NoError(t, os.Chmod(local, 0o400)) },
+		"protected here": func() { require.NoError(t, os.Chmod(local, 0o444)) },
 		"deleted here":   func() { require.NoError(t, os.RemoveAll(filepath.Dir(local))) },
 	} {
 		g.change(change)
@@ -187,7 +187,7 @@ func TestARepeatedFetchCopiesOnlyChangesAndEndsLikeAFirstOne(t *testing.T) {
 				{"grown", func() { g.files["w"] += "123" }, 3},
 				{"edited here", func() { require.NoError(t, os.WriteFile(local, []byte("WEIGHTS123"), 0o666)) }, 10},
 				{"shortened here", func() { require.NoError(t, os.Truncate(local, 6)) }, 4},
-				{"protected here", func() { require.NoError(t, os.Chmod(local, 0o400)) }, 0},
+				{"protected here", func() { require.NoError(t, os.Chmod(local, 0o444)) }, 0},
 				{"deleted here", func() { require.NoError(t, os.Remove(local)) }, 10},
 			} {
 				g.change(step.change)
@@ -214,6 +214,21 @@ func TestAFetchKeepsEditsOfAFileThatHasGrown(t *testing.T) {
 		g.fetch(t, "out/w", dir)
 		if kept, err := os.ReadFile(fmt.Sprint(local, "~", i+1)); string(kept) != edit {
 			t.Errorf("of %q it has kept %q: %v", edit, kept, err)
+		}
+	}
+}
+
+func TestAFetchLeavesAFilePrivateThatTheUserHasClosed(t *testing.T) {
+	g, dir := newChangingCluster(t), t.TempDir()
+	local := filepath.Join(dir, "fit", "w")
+	g.fetch(t, "out/w", dir)
+	require.NoError(t, os.Chmod(local, 0o400))
+
+	for _, content := range []string{"weights", "weights123", "other", "again"} {
+		g.change(func() { g.files["w"] = content })
+		got, _ := g.fetch(t, "out/w", dir)
+		if !strings.Contains(got, content+" -rw------- ") || strings.Contains(got, "~") {
+			t.Errorf("there is %s", got)
 		}
 	}
 }

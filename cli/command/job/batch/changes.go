@@ -86,7 +86,7 @@ func (u *unpacker) appendTail(name string, h *tar.Header, tail io.Reader) (err e
 
 	was := u.Written[filepath.ToSlash(name)]
 	u.content.sum = was.Sum
-	if was.Sum == 0 || was != u.stampOf(is, was.Sum) {
+	if was.Sum == 0 || !was.matches(u.Origin, is) {
 		u.content.sum = readSum(u.dir, name)
 	}
 

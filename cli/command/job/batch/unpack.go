@@ -189,6 +189,7 @@ func (u *unpacker) write(h *tar.Header, content io.Reader, base, below string) e
 		}
 	}
 
+	h.Mode &^= int64(u.findWithdrawn(name))
 	e, isAdmitted := filestream.Admit(filestream.Entry{Kind: kindOf(h), Path: below, Target: h.Linkname}, u.Origin, func(at string) (string, error) {
 		target, _ := u.dir.Readlink(filepath.FromSlash(path.Join(base, at))) // empty for all that is no link
 		return filepath.ToSlash(target), nil

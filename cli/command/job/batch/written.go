@@ -27,10 +27,26 @@ type stamp struct {
 	Size, Time int64
 	// Sum shows an edit after which the time was put back. It is 0 if it is not known.
 	Sum uint32 `json:",omitzero"`
+	// Opened has the rights that copies have ever given to the file's group and to others.
+	Opened fs.FileMode `json:",omitzero"`
 }
 
-func (u *unpacker) stampOf(info fs.FileInfo, sum uint32) stamp {
-	return stamp{Origin: u.Origin, Size: info.Size(), Time: info.ModTime().UnixNano(), Sum: sum}
+// matches reports whether a file has the size and the time that a copy of this path has left.
+func (s stamp) matches(origin string, info fs.FileInfo) bool {
+	return s.Origin == origin && s.Size == info.Size() && s.Time == info.ModTime().UnixNano()
+}
+
+// findWithdrawn returns the rights to a file that the user has taken from others. No later copy gives them back.
+func (u *unpacker) findWithdrawn(name string) fs.FileMode {
+	opened := u.Written[name].Opened
+	if opened == 0 {
+		return 0
+	}
+	info, err := u.cursor.Lstat(name)
+	if err != nil {
+		return 0
+	}
+	return opened &^ info.Mode().Perm()
 }
 
 // summedReader makes the Sum of a [stamp]. CRC-32C costs almost nothing, and can go on from the sum of a file's start.
@@ -60,7 +76,7 @@ func readSum(dir *os.Root, name string) (sum uint32) {
 // isAsWritten reports whether an earlier copy of the same path has written a file, and nobody has changed it since. Dir has it.
 func (u *unpacker) isAsWritten(dir *os.Root, name string, info fs.FileInfo) bool {
 	was := u.Written[filepath.ToSlash(name)]
-	if was != u.stampOf(info, was.Sum) {
+	if !was.matches(u.Origin, info) {
 		return false
 	}
 	return was.Sum == 0 || was.Sum == readSum(dir, filepath.Base(name))
@@ -80,7 +96,12 @@ func (u *unpacker) noteStamp(name string) {
 	}
 	name = filepath.ToSlash(name)
 	if info, err := u.cursor.Lstat(name); err == nil {
-		u.Written[name], u.isUnsaved = u.stampOf(info, u.content.sum), true
+		opened := u.Written[name].Opened
+		if info.Mode().IsRegular() {
+			opened |= info.Mode() & 0o077
+		}
+		u.Written[name] = stamp{Origin: u.Origin, Size: info.Size(), Time: info.ModTime().UnixNano(), Sum: u.content.sum, Opened: opened}
+		u.isUnsaved = true
 		u.Receipt.note(name, info)
 	}
 }
