@@ -27,7 +27,7 @@ func main() {
 	env := command.Env{
 		Args: os.Args[1:], Stdin: stdin, Stdout: stdout, Stderr: stderr,
 		Getenv: os.Getenv, Version: programVersion(), Template: infoTemplate, System: platform.This,
-		CompareSettings: settings.Compare,
+		CompareSettings: settings.Compare, EditSettings: settings.Edit, SettingNames: settings.Names(),
 	}
 	completeEnv(&env)
 	os.Exit(cli.Execute(context.Background(), env))

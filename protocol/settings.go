@@ -17,6 +17,26 @@ type SettingChange struct {
 	Old, New string
 }
 
+// SettingEdit changes one setting, in the words of a command line.
+type SettingEdit struct {
+	Name   string // such as "limits/carol/gpus"
+	Values []string
+	Action EditAction
+}
+
+// EditAction is what a [SettingEdit] does with its values.
+type EditAction string
+
+// The last two are for lists.
+const (
+	EditSet    EditAction = ""
+	EditAdd    EditAction = "add"
+	EditRemove EditAction = "remove"
+)
+
+// DefaultValue, as the only value to set, returns a setting to its default.
+const DefaultValue = "default"
+
 // ServiceType is a size of container that users choose by its name or number.
 type ServiceType struct {
 	Name   string
@@ -34,12 +54,14 @@ type Trial struct {
 	Touched []Touched
 	// Silent are the hosts whose containers are left out, because they do not answer.
 	Silent, Warnings []string `json:",omitempty"`
+	// UnknownUsers are names in the limits that may be mistyped.
+	UnknownUsers []string `json:",omitempty"`
 	// Plan says who loses files or privacy. Warnings have it in words.
 	Plan Plan `json:",omitzero"`
 }
 
 const (
-	// QueryPlanOnly makes a [Trial] end with its Plan, so that no other host is asked.
+	// QueryPlanOnly makes a [Trial] end with its Plan and UnknownUsers, so that no other host is asked.
 	QueryPlanOnly = "plan"
 	// QueryReplaces makes a POST of [PathSettings] fail unless the cluster's settings have this [SettingsDigest].
 	QueryReplaces = "expect-settings"

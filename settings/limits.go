@@ -97,28 +97,29 @@ func (r *reader) limits(c cursor) Limits {
 		_, isLine := c.value.Value.(*hujson.Object)
 		switch {
 		case !isLine && user != "" && strings.ContainsAny(user[:1], "_/#$"): // a comment, as in other objects
-		case !isLine && slices.Contains([]string{"gpus", "time", "idle", "notice", "grace", fieldName("hard_gpus"), fieldName("max_grace")}, fieldName(user)):
+		case !isLine && slices.Contains(namesBelow("limits"), fieldName(user)):
 			r.fail(at, `limits are given by user: write "limits": {"*": {%s: …}} for everybody`, quote(user))
 		case user != Everybody && !ValidAccount(user):
 			r.fail(at, `must be "*" or the name of a user or an account: %s`, AccountNameRule)
 		default:
-			limits[user] = r.limit(c)
+			var line Limit
+			c.fields(limitFields(&line)...)
+			limits[user] = line
 		}
 	})
 	return limits
 }
 
-func (r *reader) limit(c cursor) (l Limit) {
-	c.fields(
-		field{"gpus", func(c cursor) { l.GPUs = c.gpusOrNone() }},
-		field{"hard_gpus", func(c cursor) { l.HardGPUs = c.gpusOrNone() }},
-		field{"time", func(c cursor) { l.Time = c.durationOrNone() }},
-		field{"idle", func(c cursor) { l.Idle = c.durationOrNone() }},
-		field{"notice", func(c cursor) { l.Notice = c.duration(maxNotice, "") }},
-		field{"grace", func(c cursor) { l.Grace = c.duration(maxGrace, "") }},
-		field{"max_grace", func(c cursor) { l.MaxGrace = c.duration(maxNotice, "") }},
-	)
-	return l
+func limitFields(l *Limit) []field {
+	return []field{
+		{"gpus", func(c cursor) { l.GPUs = c.gpusOrNone() }},
+		{"hard_gpus", func(c cursor) { l.HardGPUs = c.gpusOrNone() }},
+		{"time", func(c cursor) { l.Time = c.durationOrNone() }},
+		{"idle", func(c cursor) { l.Idle = c.durationOrNone() }},
+		{"notice", func(c cursor) { l.Notice = c.duration(maxNotice, "") }},
+		{"grace", func(c cursor) { l.Grace = c.duration(maxGrace, "") }},
+		{"max_grace", func(c cursor) { l.MaxGrace = c.duration(maxNotice, "") }},
+	}
 }
 
 // saysNone reports whether the value lifts a limit.

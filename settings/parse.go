@@ -101,45 +101,52 @@ func syntaxError(name string, err error) error {
 
 func (r *reader) file(c cursor, f *File) {
 	var master, workers []Host
-	c.fields(
-		field{"master", func(c cursor) { master = []Host{r.host(c)} }},
-		field{"workers", func(c cursor) {
+	hosts := []field{
+		{"master", func(c cursor) { master = []Host{r.host(c)} }},
+		{"workers", func(c cursor) {
 			c.elements(func(_ int, c cursor) { workers = append(workers, r.host(c)) })
 		}},
-		field{"type", func(c cursor) {
+	}
+	c.fields(append(hosts, r.settingFields(f)...)...)
+	f.Hosts = append(master, workers...)
+}
+
+// settingFields returns the fields of the file that are settings of the cluster.
+func (r *reader) settingFields(f *File) []field {
+	return []field{
+		{"type", func(c cursor) {
 			c.members(func(name string, c cursor) { f.Types = append(f.Types, r.typ(name, c)) })
 		}},
-		field{"buffer", func(c cursor) { f.Buffer = r.buffer(c) }},
-		field{"start_port_num", func(c cursor) { f.StartPort = uint16(c.whole(1, 65535)) }},
-		field{"additional_options", func(c cursor) {
+		{"buffer", func(c cursor) { c.fields(bufferFields(&f.Buffer)...) }},
+		{"start_port_num", func(c cursor) { f.StartPort = uint16(c.whole(1, 65535)) }},
+		{"additional_options", func(c cursor) {
 			c.elements(func(_ int, c cursor) {
 				f.Options = append(f.Options, c.string())
 				f.options = append(f.options, c.place())
 			})
 		}},
-		field{"image_replicas", func(c cursor) { f.ImageReplicas = int(c.whole(1, maxReplicas)) }},
-		field{"image_disk_percent", func(c cursor) { f.ImageDisk = int(c.whole(1, 100)) }},
-		field{"visibility", func(c cursor) { f.Visibility = r.visibility(c) }},
-		field{"bind_roots", func(c cursor) {
+		{"image_replicas", func(c cursor) { f.ImageReplicas = int(c.whole(1, maxReplicas)) }},
+		{"image_disk_percent", func(c cursor) { f.ImageDisk = int(c.whole(1, 100)) }},
+		{"visibility", func(c cursor) { f.Visibility = r.visibility(c) }},
+		{"bind_roots", func(c cursor) {
 			c.elements(func(_ int, c cursor) { f.BindRoots = append(f.BindRoots, r.root(c)) })
 		}},
-		field{"allow", func(c cursor) { f.Allow = r.allow(c) }},
-		field{"caches", func(c cursor) {
+		{"allow", func(c cursor) { f.Allow = r.allow(c) }},
+		{"caches", func(c cursor) {
 			f.Caches = []string{}
 			c.elements(func(_ int, c cursor) { f.Caches = append(f.Caches, c.string()) })
 		}},
-		field{"volume_follow", func(c cursor) { f.VolumeFollow = new(c.size()) }},
-		field{"volume_backup", func(c cursor) { f.VolumeBackup = c.backupPeriod() }},
-		field{"backup_keep", func(c cursor) { f.BackupKeep = c.backupKeep() }},
-		field{"stopped", func(c cursor) { f.Stopped = r.stopped(c) }},
-		field{"relays", func(c cursor) { f.Relays = r.relays(c) }},
-		field{"network_pool", func(c cursor) { f.NetworkPool = r.pool(c) }},
-		field{"network_port", func(c cursor) { f.NetworkPort = r.networkPort(c) }},
-		field{"network_encryption", func(c cursor) { f.NetworkPlain = r.plain(c) }},
-		field{"limits", func(c cursor) { f.Limits = r.limits(c) }},
-		field{"notify", func(c cursor) { f.Notify = r.webhooks(c) }},
-	)
-	f.Hosts = append(master, workers...)
+		{"volume_follow", func(c cursor) { f.VolumeFollow = new(c.size()) }},
+		{"volume_backup", func(c cursor) { f.VolumeBackup = c.backupPeriod() }},
+		{"backup_keep", func(c cursor) { f.BackupKeep = c.backupKeep() }},
+		{"stopped", func(c cursor) { f.Stopped = r.stopped(c) }},
+		{"relays", func(c cursor) { f.Relays = r.relays(c) }},
+		{"network_pool", func(c cursor) { f.NetworkPool = r.pool(c) }},
+		{"network_port", func(c cursor) { f.NetworkPort = r.networkPort(c) }},
+		{"network_encryption", func(c cursor) { f.NetworkPlain = r.plain(c) }},
+		{"limits", func(c cursor) { f.Limits = r.limits(c) }},
+		{"notify", func(c cursor) { f.Notify = r.webhooks(c) }},
+	}
 }
 
 // host reads one host. It does not report a missing name if there was another mistake, which
@@ -236,11 +243,10 @@ func (r *reader) gpus(c cursor) []string {
 	return models
 }
 
-func (r *reader) buffer(c cursor) (b Buffer) {
-	c.fields(
-		field{"cpu", func(c cursor) { b.Cores = int(c.whole(0, maxCores)) }},
-		field{"mem", func(c cursor) { b.Memory = c.gib(0, bytesize.Size.OfMemory) }},
-		field{"disk", func(c cursor) { b.Disk = new(c.gib(0, bytesize.Size.OfDisk)) }},
-	)
-	return b
+func bufferFields(b *Buffer) []field {
+	return []field{
+		{"cpu", func(c cursor) { b.Cores = int(c.whole(0, maxCores)) }},
+		{"mem", func(c cursor) { b.Memory = c.gib(0, bytesize.Size.OfMemory) }},
+		{"disk", func(c cursor) { b.Disk = new(c.gib(0, bytesize.Size.OfDisk)) }},
+	}
 }

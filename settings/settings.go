@@ -2,6 +2,8 @@ package settings
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -136,6 +138,13 @@ func (s Settings) WithDefaults() Settings {
 	s.ImageReplicas = cmp.Or(s.ImageReplicas, defaultReplicas)
 	s.ImageDisk = cmp.Or(s.ImageDisk, defaultImageDisk)
 	return s
+}
+
+// Fingerprint stands for the settings in the log. Every later release must compute the same, so a new field must be
+// left out of the JSON while it has its zero value.
+func (s Settings) Fingerprint() string {
+	text, _ := json.Marshal(s) // the parser admits no number that JSON lacks
+	return fmt.Sprintf("%x", sha256.Sum256(text))
 }
 
 // Type finds a type by its exact name, then by its name in any case, then by its number in the

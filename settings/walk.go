@@ -16,10 +16,7 @@ type field struct {
 
 // fields reads an object. An unknown member is a mistake, because its author would rely on a setting that has no effect.
 func (c cursor) fields(known ...field) {
-	names := make([]string, len(known))
-	for i, f := range known {
-		names[i] = f.name
-	}
+	names := namesOf(known)
 	if _, ok := c.value.Value.(*hujson.Object); !ok {
 		c.mismatch("an object")
 		return

@@ -62,17 +62,19 @@ func readSettings(w http.ResponseWriter, c *fleet.Call) (*request.SettingsFile, 
 	return s, nil
 }
 
-// checkReplaced refuses to replace other settings than those that the client has seen.
-func (a *Cluster) checkReplaced(c *fleet.Call) error {
-	if err := a.Cfg.Log.Read(c.Context()); err != nil {
-		return err
+// checkReplaced refuses to replace other settings than those that the client has seen. It returns their fingerprint, with
+// which the log refuses a change that another host is deciding at the same moment.
+func (a *Cluster) checkReplaced(c *fleet.Call) (fingerprint string, err error) {
+	expected := c.URL.Query().Get(protocol.QueryReplaces)
+	if err := a.Cfg.Log.Read(c.Context()); err != nil || expected == "" {
+		return "", err
 	}
 
-	expected := c.URL.Query().Get(protocol.QueryReplaces)
-	if expected != "" && expected != protocol.SettingsDigest(ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Format()) {
-		return wire.Refusef(http.StatusConflict, `nothing was changed, because somebody else has changed the settings meanwhile: see "ddocker config show", and repeat the command`)
+	present := ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings)
+	if expected != protocol.SettingsDigest(present.Format()) {
+		return "", wire.Refusef(http.StatusConflict, "%s", ledger.SettingsChangedWords)
 	}
-	return nil
+	return present.Fingerprint(), nil
 }
 
 func (a *Cluster) applySettings(w http.ResponseWriter, c *fleet.Call) error {
@@ -80,7 +82,8 @@ func (a *Cluster) applySettings(w http.ResponseWriter, c *fleet.Call) error {
 	if err != nil {
 		return err
 	}
-	if err := a.checkReplaced(c); err != nil {
+	replaced, err := a.checkReplaced(c)
+	if err != nil {
 		return err
 	}
 	plan, err := a.planSettings(s.Settings)
@@ -88,7 +91,8 @@ func (a *Cluster) applySettings(w http.ResponseWriter, c *fleet.Call) error {
 		return err
 	}
 
-	if _, err := a.Decide(c.Context(), ledger.Command{Configure: &s.Settings, Impacts: plans.Impacts(c.Caller.Name, plan.Effects...)}); err != nil {
+	configure := ledger.Command{Configure: &s.Settings, IfSettings: replaced, Impacts: plans.Impacts(c.Caller.Name, plan.Effects...)}
+	if _, err := a.Decide(c.Context(), configure); err != nil {
 		return err
 	}
 	s.Warnings = slices.Concat(a.warnOfSettings(s), plan.Sentences(), plan.Warnings, a.warnOfSkipped(c.Context(), &s.Settings), ledger.See(a.Cfg.Log, warnOfHardLimits))

@@ -32,7 +32,7 @@ func (a *Cluster) trySettings(w http.ResponseWriter, c *fleet.Call) error {
 		return err
 	}
 	a.ReadSoon(c.Context())
-	trial := protocol.Trial{Limited: s.Limits != nil, Touched: []protocol.Touched{}}
+	trial := protocol.Trial{Limited: s.Limits != nil, Touched: []protocol.Touched{}, UnknownUsers: a.findStrangers(s.Limits)}
 	if trial.Plan, err = a.planSettings(s.Settings); err != nil {
 		return err
 	}
@@ -98,22 +98,38 @@ func (a *Cluster) warnOfSettings(s *request.SettingsFile) []string {
 	for _, tie := range ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []request.OptionTie { return request.FindOptionTies(l, s.Settings) }) {
 		warnings = append(warnings, tie.Problem+": "+tie.Advice)
 	}
-	strangers, accounts := 0, ledger.See(a.Cfg.Log, (*ledger.Ledger).Accounts)
-	for _, user := range slices.Sorted(maps.Keys(s.Limits)) {
-		if user == settings.Everybody || accounts[user] {
-			continue
-		}
-		if err := a.checkKnown(user); wire.IsUnknown(err) || wire.IsRefused(err, ledger.Invalid) {
-			warnings = append(warnings, fmt.Sprintf(`"limits" has an entry for %q, but neither the cluster nor host %s knows a user of that name, and no container has that account: see "ddocker user ls"`, user, a.Cfg.Name))
-			if strangers++; strangers == maxStrangers {
-				break
-			}
-		}
+	for _, user := range a.findStrangers(s.Limits) {
+		warnings = append(warnings, fmt.Sprintf(`"limits" has an entry for %q, but neither the cluster nor host %s knows a user of that name, and no container has that account: see "ddocker user ls"`, user, a.Cfg.Name))
 	}
 	if s.Limits != nil && s.Stopped != settings.StoppedRests {
-		warnings = append(warnings, `stopped containers keep their GPUs and are never preempted, whatever "limits" says: set "stopped": "rest" to make them release their resources`)
+		warnings = append(warnings, `stopped containers keep their GPUs and are never preempted, whatever "limits" says: "ddocker config set stopped rest" makes them release their resources`)
 	}
 	return append(warnings, a.warnOfUsersVolumes(s.Shared.Volumes())...)
+}
+
+// findStrangers returns the first names in the limits that are probably mistyped. Names that the present limits lack come first.
+func (a *Cluster) findStrangers(limits settings.Limits) (strangers []string) {
+	accounts, present := ledger.See(a.Cfg.Log, (*ledger.Ledger).Accounts), ledger.See(a.Cfg.Log, (*ledger.Ledger).Settings).Limits
+	var added, kept []string
+	for _, user := range slices.Sorted(maps.Keys(limits)) {
+		switch _, isPresent := present[user]; {
+		case user == settings.Everybody || accounts[user]:
+		case isPresent:
+			kept = append(kept, user)
+		default:
+			added = append(added, user)
+		}
+	}
+
+	for _, user := range append(added, kept...) {
+		if err := a.checkKnown(user); wire.IsUnknown(err) || wire.IsRefused(err, ledger.Invalid) {
+			strangers = append(strangers, user)
+		}
+		if len(strangers) == maxStrangers {
+			break
+		}
+	}
+	return strangers
 }
 
 // warnOfUsersVolumes names the volumes of ordinary users that additional_options give to everybody.

@@ -53,3 +53,25 @@ func TestSettingsThatNoHostCanSatisfyGetAWarning(t *testing.T) {
 		}
 	})
 }
+
+func TestQuotasBeyondTheGPUsGetAWarning(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) { // with a GPU each
+		for _, user := range []string{"ann", "bob"} {
+			w.Hosts[0].Want(http.StatusCreated, "", wire.Post, "/ddocker/users?role=user&name="+user, "")
+		}
+		for limits, want := range map[string]string{
+			`"*": {"gpus": 1}`:                       "",
+			`"*": {"time": "1h"}`:                    "",
+			`"*": {"gpus": 2}`:                       "quotas of 2 users add up to 4, but the cluster has 2 GPUs",
+			`"*": {"gpus": 1}, "bob": {"gpus": 1.5}`: "add up to 2.5",
+			`"*": {"gpus": 2}, "bob": {"gpus": 0}`:   "",
+			`"ann": {"gpus": 3}`:                     "quota is 3, but the cluster has 2 GPUs",
+		} {
+			answer := w.Hosts[0].Want(http.StatusOK, "", wire.Post, "/ddocker/settings", `{"limits": {`+limits+`}}`)
+			got := strings.Join(apitest.Read[struct{ Warnings []string }](w, answer).Warnings, "; ")
+			if !strings.Contains(got, want) || want == "" && got != "" {
+				t.Errorf("%s: got %q, want %q", limits, got, want)
+			}
+		}
+	})
+}

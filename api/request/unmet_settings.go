@@ -52,6 +52,9 @@ func FindUnmetSettings(l *ledger.Ledger, s settings.Settings) (u UnmetSettings) 
 	if s.ImageReplicas > max(len(hosts), settings.Default().ImageReplicas) {
 		u.Others = append(u.Others, fmt.Sprintf(`"image_replicas" asks for %d hosts, but the cluster has %d`, s.ImageReplicas, len(hosts)))
 	}
+	if warning := warnOfQuotas(l, s.Limits); warning != "" {
+		u.Others = append(u.Others, warning)
+	}
 	return u
 }
 

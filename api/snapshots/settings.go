@@ -39,8 +39,8 @@ func (p *plan) restoreSettings() {
 		next.BindRoots = roots
 		note("bind_roots", left)
 	}
-	granting := slices.DeleteFunc(joinFlags(had.Options), func(option string) bool { return !grants(option, next) })
-	if kept, left := withoutTaken(joinFlags(saved.Options), granting, joinFlags(now.Options), coveringOptions); len(left) > 0 {
+	granting := slices.DeleteFunc(settings.JoinFlags(had.Options), func(option string) bool { return !grants(option, next) })
+	if kept, left := withoutTaken(settings.JoinFlags(saved.Options), granting, settings.JoinFlags(now.Options), coveringOptions); len(left) > 0 {
 		next.Options = kept
 		note("additional_options", left)
 	}
@@ -118,7 +118,7 @@ func (p *plan) inheritedRights() *settings.Settings {
 	}
 	return &settings.Settings{
 		Allow: union(before.Allowed(), saved.Allowed()), BindRoots: union(before.BindRoots, saved.BindRoots),
-		Options: union(joinFlags(before.Options), joinFlags(saved.Options)), Notify: union(before.Notify, webhooks),
+		Options: union(settings.JoinFlags(before.Options), settings.JoinFlags(saved.Options)), Notify: union(before.Notify, webhooks),
 	}
 }
 
@@ -195,18 +195,6 @@ func coveringOptions(option string) []string {
 		}
 	}
 	return []string{option}
-}
-
-// joinFlags returns the lines of additional_options so that each value is on the line of its flag.
-func joinFlags(lines []string) (joined []string) {
-	for _, line := range lines {
-		if last := len(joined) - 1; last >= 0 && !strings.HasPrefix(strings.TrimSpace(line), "-") {
-			joined[last] += " " + line
-		} else {
-			joined = append(joined, line)
-		}
-	}
-	return joined
 }
 
 // grants reports whether an option mounts something, or does what users may not ask for themselves under

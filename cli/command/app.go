@@ -38,6 +38,10 @@ type Env struct {
 	Template string
 	// CompareSettings is optional. It lists what a file changes in the settings that "config show" prints.
 	CompareSettings func(shown, file []byte) ([]protocol.SettingChange, error)
+	// EditSettings changes single settings in that text, and SettingNames lists their names. The commands that call it also
+	// need CompareSettings.
+	EditSettings func(shown []byte, edits []protocol.SettingEdit) ([]byte, error)
+	SettingNames []string
 	// Extra are additional top-level commands, such as the agent.
 	Extra []*cobra.Command
 	// System is the system whose habits the commands follow.

@@ -23,6 +23,8 @@ type Command struct {
 	ID string `json:"id,omitempty"`
 	// Impacts become notices unless the command is refused.
 	Impacts []Impact `json:"impacts,omitempty"`
+	// IfSettings, unless it is empty, is the [settings.Settings.Fingerprint] that the cluster must have for the command to count.
+	IfSettings string `json:"ifSettings,omitempty"`
 
 	Register  *Register          `json:"register,omitempty"`
 	Observe   *Observe           `json:"observe,omitempty"`

@@ -382,6 +382,9 @@ func (l *Ledger) apply(c *Command) Result {
 	if refusal := l.refuseChange(c); refusal != nil {
 		return Result{Refusal: refusal}
 	}
+	if c.IfSettings != "" && c.IfSettings != l.settings.Fingerprint() {
+		return refuse(Conflict, "%s", SettingsChangedWords)
+	}
 	actions := c.actions()
 	if len(actions) == 0 {
 		return refuse(Invalid, "the command is empty, or this node does not know it: upgrade ddocker on it")

@@ -68,6 +68,9 @@ func (l *Ledger) observe(c *Observe) Result {
 	return Result{}
 }
 
+// SettingsChangedWords refuse a change of other settings than those that its author has seen.
+const SettingsChangedWords = `nothing was changed, because somebody else has changed the settings meanwhile: see "ddocker config show", and repeat the command`
+
 func (l *Ledger) configure(s *settings.Settings) Result {
 	if s.Buffer.Cores < 0 || s.Buffer.Memory < 0 {
 		return refuse(Invalid, "the buffer of a host must not be negative")

@@ -8,7 +8,7 @@ import (
 func TestEachVerbOfACommandHasOneRow(t *testing.T) {
 	types := map[reflect.Type]bool{}
 	for field := range reflect.TypeFor[Command]().Fields() {
-		if field.Name == "Version" || field.Name == "ID" || field.Name == "Impacts" {
+		if field.Name == "Version" || field.Name == "ID" || field.Name == "Impacts" || field.Name == "IfSettings" {
 			continue
 		}
 		if types[field.Type] {

@@ -69,11 +69,11 @@ func NewConfig(a *command.App) *cobra.Command {
 			return err
 		},
 	}
-	return syntax.NewGroup("config", "Show or change the cluster's settings", show, newConfigEdit(a), apply, template)
+	return syntax.NewGroup("config", "Show or change the cluster's settings", show, newConfigSet(a), newConfigUnset(a), newConfigEdit(a), apply, template)
 }
 
 func addReviewFlags(c *cobra.Command, review *approval.Options) {
-	c.Flags().BoolVar(&review.DryRun, "dry-run", false, "Only check the file, and list what it would change and preempt")
+	c.Flags().BoolVar(&review.DryRun, "dry-run", false, "Only check the settings, and list what they would change and preempt")
 	c.Flags().BoolVarP(&review.Yes, "yes", "y", false, "Do not ask, even if somebody loses files or privacy")
 	(*table.AnswerFormat)(&review.Listing.Format).Flag(c)
 }
@@ -172,16 +172,21 @@ func (p *proposal) submit(ctx context.Context, review *approval.Options) (isAppl
 	return false, writeTrial(p.app, p.file, answer, changes, format)
 }
 
+// tryPlan is the quick part of a trial.
+func (p *proposal) tryPlan(ctx context.Context) (trial protocol.Trial, err error) {
+	answer, err := p.post(ctx, protocol.PathTrial, url.Values{protocol.QueryPlanOnly: {"1"}})
+	if err == nil {
+		err = apiclient.Understand(protocol.PathTrial, answer, &trial)
+	}
+	return trial, err
+}
+
 // apply replaces the settings, and asks first if somebody loses files or privacy.
 func (p *proposal) apply(ctx context.Context, review *approval.Options) (isApplied bool, err error) {
 	// The changes come before the question, and only once the agent has accepted the file.
 	showChanges := sync.OnceFunc(func() { printChanges(p.app, p.findChanges()) })
 	verdict, err := review.Approve(ctx, p.app, func() (protocol.Plan, error) {
-		var trial protocol.Trial
-		answer, err := p.post(ctx, protocol.PathTrial, url.Values{protocol.QueryPlanOnly: {"1"}})
-		if err == nil {
-			err = apiclient.Understand(protocol.PathTrial, answer, &trial)
-		}
+		trial, err := p.tryPlan(ctx)
 		if trial.Plan.ChangesAnything() {
 			showChanges()
 		}
@@ -202,7 +207,7 @@ func (p *proposal) apply(ctx context.Context, review *approval.Options) (isAppli
 		shown := append(verdict.Plan.Sentences(), verdict.Plan.Warnings...)
 		for _, warning := range applied.Warnings {
 			if !slices.Contains(shown, warning) {
-				fmt.Fprintln(p.app.Stderr, "WARNING: "+warning)
+				fmt.Fprintln(p.app.Stderr, "WARNING: "+withoutPlace(warning))
 			}
 		}
 	}
@@ -239,7 +244,7 @@ func writeTrial(a *command.App, file string, answer []byte, changes []protocol.S
 		return err
 	}
 	for _, warning := range trial.Warnings {
-		a.Warn(warning)
+		a.Warn(withoutPlace(warning))
 	}
 	if len(trial.Silent) > 0 {
 		a.Warn("containers on these hosts were not checked, because the hosts do not answer: " + strings.Join(trial.Silent, ", "))
