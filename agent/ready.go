@@ -92,6 +92,6 @@ func (a *agent) warnOfFirstSettings() {
 	}
 	unmet := ledger.See(a.Log, func(l *ledger.Ledger) request.UnmetSettings { return request.FindUnmetSettings(l, l.Settings()) })
 	for _, warning := range unmet.Warnings() {
-		a.Cfg.Logger.Warn(warning + `; add a host, or run "ddocker config edit"`)
+		a.Cfg.Logger.Warn(warning + `; add a host, or run "ddocker config set NAME VALUE"`)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
+	"ddocker/protocol/advice"
 )
 
 // resolve sets the container, the volume, the dataset or the images of a call.
@@ -74,7 +75,8 @@ func (a *API) allowed(c *fleet.Call) error {
 	case a.Who(c).Admin(), c.Row.May == fleet.Open, c.Row.May == fleet.Lists, how == fleet.Sees && !a.OnlyOwn(c):
 		return nil
 	case c.Row.May == fleet.Admins:
-		return wire.Forbidden("%s is not an admin, and only admins may do that: see \"ddocker user ls\"", a.Who(c).Name)
+		return wire.Forbidden(`%s is not an admin, and only admins may do that: an admin, or root on a host, gives that role with "%s"`,
+			a.Who(c).Name, advice.Shell("ddocker", "user", "role", a.Who(c).Name, "admin"))
 	}
 	things, err := a.subjects(c, what)
 	if err != nil {

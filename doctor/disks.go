@@ -78,7 +78,7 @@ func fullDisks(f *Facts) (found []complaint) {
 		kept, logs := d.describeContent()
 		c.Problem += kept
 		if d.ToFree.Bytes > d.Total-d.Free {
-			c.Advice = `lower "disk" in the setting "buffer" with "ddocker config edit": it is too large for this disk`
+			c.Advice = `lower the buffer with "ddocker config set buffer/disk SIZE": it is too large for this disk`
 		} else if other := d.otherBytes(); other > (d.Total-d.Free)/2 {
 			c.Problem += "; other files use " + size(other)
 			c.Advice += `; "du -xh -d 2" finds large directories, and "ddocker system df -v" shows what each user stores`

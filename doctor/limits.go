@@ -38,7 +38,7 @@ func MeasureLimits(l *ledger.Ledger, self string, now time.Time) []Limit {
 			`"ddocker dataset prune --all-users --older 30d --dry-run" lists the versions that could go, and says why others are kept`},
 		{containers, "containers", `"ddocker ps -a" and snapshots may fail`, listOldJobs},
 		{l.PortFill(), "host ports", "containers that publish ports may fail to start",
-			`lower "start_port_num" with "ddocker config edit". Stopped containers keep the ports that the cluster chose for them`},
+			`lower the first port with "ddocker config set start_port_num PORT". Stopped containers keep the ports that the cluster chose for them`},
 		{l.SubnetFill(self), "subnets", "new networks are limited to one host",
 			`"ddocker network prune --all-users --dry-run" lists unused networks; or ` + anotherPool},
 		{l.ObjectFill(), "volumes and networks", "new volumes and networks are refused",

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"ddocker/api/request"
+	"ddocker/protocol/advice"
 )
 
 // optionsThatBreakPython names what additional_options lack if they set the user or the home of containers.
@@ -27,7 +28,7 @@ func optionsThatBreakPython(c *Cluster) (found []complaint) {
 	report := func(problem, option string) {
 		found = append(found, complaint{
 			Note: true, Problem: problem,
-			Advice: fmt.Sprintf(`add %q to "additional_options" with "ddocker config edit"; existing containers keep their variables`, option),
+			Advice: fmt.Sprintf(`run "ddocker config set --add additional_options -- %s"; existing containers keep their variables`, advice.Shell(option)),
 		})
 	}
 

@@ -45,7 +45,7 @@ func unappliedSettings(f *Facts) []complaint {
 
 // unmetSettings reports the settings that no host can satisfy. A single type only gets a note, because its host may join later.
 func unmetSettings(c *Cluster) (found []complaint) {
-	const advice = `change the setting with "ddocker config edit", or add a host that satisfies it`
+	const advice = `change the setting with "ddocker config set NAME VALUE", or add a host that satisfies it`
 	for _, problem := range c.BlockingSettings {
 		found = append(found, complaint{Problem: problem, Advice: advice})
 	}

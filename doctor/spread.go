@@ -52,7 +52,7 @@ type Pool struct {
 const (
 	checkSpreadHost, checkSpreadPort = "network-host", "network-port"
 
-	anotherPool = `set "network_pool" to a range that your site does not use, such as "10.200.0.0/14", with "ddocker config edit"`
+	anotherPool = `choose a range that your site does not use, as with "ddocker config set network_pool 10.200.0.0/14"`
 )
 
 // noteUnless makes notes of the complaints, unless they are urgent.

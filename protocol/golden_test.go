@@ -116,7 +116,7 @@ var all = []any{
 	protocol.Rotation{},
 	protocol.SSHHost{},
 	protocol.ServiceType{},
-	protocol.SettingChange{},
+	protocol.SettingChange{}, protocol.SettingEdit{},
 	protocol.SessionLogin{},
 	protocol.Settings{},
 	protocol.Things{},

@@ -34,7 +34,7 @@ func TestAnEditChangesOneSetting(t *testing.T) {
 	shown := formatLab(t)
 	for typed, want := range map[string]string{
 		"image_replicas|3":                 `image_replicas: 2 -> 3`,
-		"Volume-Backup|24h":                `volume_backup: "off" -> "1d"`,
+		"Volume-Backup|24h":                `volume_backup: "off" -> "24h"`,
 		"visibility|default":               `visibility: "own" -> "all"`,
 		"buffer.mem|8g":                    `buffer/mem: 2 -> 8`,
 		"buffer/disk|default":              `buffer/disk: 3 -> not set`,
@@ -117,7 +117,7 @@ func TestTheFingerprintOfSettingsNeverChanges(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := file.Fingerprint(); got != "FINGERPRINT" {
+	if got := file.Fingerprint(); got != "b5882b3792a42fb4324d6e4a3c6fc3fab3cc887697f564aa7e546e515398254b" {
 		t.Errorf("got %s", got)
 	}
 }

@@ -103,7 +103,7 @@ func planVolumeLosses(before, after *ledger.Ledger) (plan protocol.Plan) {
 		if getsBackups(o) && !getsBackups(then) {
 			plan.Add(volume.As(protocol.ChangeNoBackups, "the restore points stay until they expire"))
 			plan.Warn(`"volume_backup" is off or missing, so all backups that this setting has made get no new restore points, and are deleted when their points expire: ` +
-				`to keep them, apply a file with a period, such as "volume_backup": "24h"`)
+				`to keep them, set a period, as with "ddocker config set volume_backup 24h"`)
 		}
 		if after.IsDisposable(o.Name) && !before.IsDisposable(o.Name) {
 			plan.Add(volume.As(protocol.ChangeWeakened, `"caches" makes it a cache, which stays behind on its host and which prunes remove`))

@@ -39,7 +39,7 @@ func TestATrialSaysWhomLimitsWouldTouchAndChangesNothing(t *testing.T) {
 		}
 		applied := apitest.Read[protocol.Settings](w, h.Want(http.StatusOK, "", wire.Post, protocol.PathSettings, file))
 		for _, warnings := range [][]string{trial.Warnings, applied.Warnings} {
-			if w.WantWords(strings.Join(warnings, "\n"), `an entry for "karol"`, "stopped containers keep their GPUs"); len(warnings) != 2 {
+			if w.WantWords(strings.Join(warnings, "\n"), `an entry for "karol"`, "stopped containers keep their GPUs", "quotas of 4 users"); len(warnings) != 3 {
 				t.Errorf("the warnings are %q", warnings)
 			}
 		}

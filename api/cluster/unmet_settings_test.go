@@ -55,17 +55,18 @@ func TestSettingsThatNoHostCanSatisfyGetAWarning(t *testing.T) {
 }
 
 func TestQuotasBeyondTheGPUsGetAWarning(t *testing.T) {
-	apitest.InWorld(t, 2, func(w *apitest.World) { // with a GPU each
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		w.SetLimits(settings.Limit{}) // with three GPUs
 		for _, user := range []string{"ann", "bob"} {
 			w.Hosts[0].Want(http.StatusCreated, "", wire.Post, "/ddocker/users?role=user&name="+user, "")
 		}
 		for limits, want := range map[string]string{
-			`"*": {"gpus": 1}`:                       "",
+			`"*": {"gpus": 1.5}`:                     "",
 			`"*": {"time": "1h"}`:                    "",
-			`"*": {"gpus": 2}`:                       "quotas of 2 users add up to 4, but the cluster has 2 GPUs",
-			`"*": {"gpus": 1}, "bob": {"gpus": 1.5}`: "add up to 2.5",
+			`"*": {"gpus": 2}`:                       "quotas of 2 users add up to 4, but the cluster has 3 GPUs",
+			`"*": {"gpus": 1}, "bob": {"gpus": 2.5}`: "add up to 3.5",
 			`"*": {"gpus": 2}, "bob": {"gpus": 0}`:   "",
-			`"ann": {"gpus": 3}`:                     "quota is 3, but the cluster has 2 GPUs",
+			`"ann": {"gpus": 4}`:                     "quota is 4, but the cluster has 3 GPUs",
 		} {
 			answer := w.Hosts[0].Want(http.StatusOK, "", wire.Post, "/ddocker/settings", `{"limits": {`+limits+`}}`)
 			got := strings.Join(apitest.Read[struct{ Warnings []string }](w, answer).Warnings, "; ")

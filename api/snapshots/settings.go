@@ -101,7 +101,7 @@ func (p *plan) restoreWebhooks(saved, had, now []string) []string {
 			next = append(next, address)
 		}
 	}
-	p.warn(`these webhooks of the snapshot are not in "notify" now, and are not restored: %s; add them with "ddocker config edit"`, left)
+	p.warn(`these webhooks of the snapshot are not in "notify" now, and are not restored: %s; add them with "ddocker config set --add notify ADDRESS"`, left)
 	return next
 }
 

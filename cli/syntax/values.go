@@ -52,7 +52,7 @@ func ReadValuesAlike(c *cobra.Command) {
 
 // chooseRespeller returns nil for a flag that takes no duration, size or count.
 func chooseRespeller(c *cobra.Command, f *pflag.Flag) respeller {
-	takesTime := slices.Contains([]string{"at", "backup", "every", "failover", "loop", "stop-timeout", "time", "time-limit", "timeout"}, f.Name)
+	takesTime := slices.Contains([]string{"at", "backup", "every", "failover", "grace", "idle", "loop", "max-grace", "notice", "stop-timeout", "time", "time-limit", "timeout"}, f.Name)
 	takesCount := slices.Contains([]string{"gpus", "keep", "tail"}, f.Name)
 
 	switch kind := f.Value.Type(); {

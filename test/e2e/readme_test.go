@@ -40,15 +40,6 @@ const asDockerUser = `sudo HOME=/run/home setpriv --reuid nobody --regid nogroup
 // asAlice runs a command in a new login of the colleague, which has her account's present groups.
 const asAlice = `sudo HOME=/nonexistent setpriv --reuid alice --regid alice --init-groups `
 
-// addingEditor installs an editor that adds the given fields after the opening brace of the settings.
-const addingEditor = `
-cat >/run/fields <<'END'
-%s
-END
-printf '#!/bin/sh\nsed -i "/^{/r /run/fields" "$1"\n' >/usr/local/bin/editor
-chmod +x /usr/local/bin/editor
-`
-
 // TestREADME clones the last commit, and types the sh blocks of its README. No command gets a second try. The test has a
 // lab of its own, because it installs the program on the hosts.
 func TestREADME(t *testing.T) {
@@ -66,7 +57,7 @@ func TestREADME(t *testing.T) {
 		t.Fatalf("the README has the commands %q (%v)", lines, err)
 	}
 	install, found, run, token, join, nodes := lines[0], lines[1], lines[2], lines[3], lines[4], lines[5]
-	admit, runAsUser, edit := lines[6], lines[7], lines[8]
+	admit, runAsUser, limit := lines[6], lines[7], lines[8]
 
 	l := lab.StartForTest(t, 2)
 	if err := os.WriteFile(filepath.Join(clone, "../hosts"), []byte(l.Host(1).Address(t)+" gpu1\n"), 0o644); err != nil {
@@ -95,8 +86,7 @@ func TestREADME(t *testing.T) {
 	first.want(admit, "")
 	first.want(asAlice+runAsUser, "^/dev/nvidia0$")
 
-	limits := strings.Trim(strings.Join(manual.Fenced(string(page), "json"), ""), "{}\n")
-	first.want(fmt.Sprintf(addingEditor, limits)+edit, "limits")
+	first.want(limit, "limits")
 	first.want(asAlice+"ddocker whoami --format '{{.GPUQuota}}'", "^2$")
 }
 

@@ -115,15 +115,15 @@ func TestUserLimitChangesTheNamedLimits(t *testing.T) {
 		says, then string
 	}{
 		{"--gpus 2 --idle 2h", 0, "limits/*/gpus: not set -> 2", `"*": {"gpus": 2, "idle": "2h"}`},
-		{"--time 3d --idle default", 0, "Applied", `"*": {"gpus": 2, "time": "3d"}`},
+		{"--time 3d --idle default", 0, "Applied", `"*": {"gpus": 2, "time": "72h"}`},
 		{"carol --gpus 4 --time none", 0, "Applied", `"carol": {"gpus": 4, "time": "none"}`},
 		{"carol --reset --hard-gpus 1", 0, "Applied", `"carol": {"hard_gpus": 1}`},
 		{"carol --idle 2", 1, "limits/carol/idle: must be a time", `"carol": {"hard_gpus": 1}`},
 		{"carol", 125, "name a limit", ""},
-		{"karol --gpus 4", 1, "knows a user karol", `"3d"},` + "\n" + `    "carol": {"hard_gpus": 1}` + "\n"},
+		{"karol --gpus 4", 1, "knows a user karol", `"72h"},` + "\n" + `    "carol": {"hard_gpus": 1}` + "\n"},
 		{"karol --gpus 4 --force", 0, "Applied", `"karol": {"gpus": 4}`},
-		{"carol --reset", 0, "Applied", `"3d"},` + "\n" + `    "karol"`},
-		{"karol --reset", 0, "Applied", `"3d"}` + "\n"},
+		{"carol --reset", 0, "Applied", `"72h"},` + "\n" + `    "karol"`},
+		{"karol --reset", 0, "Applied", `"72h"}` + "\n"},
 	} {
 		s.run(t, "", "user limit "+step.args).Wants(t, step.code, "", step.says)
 		clitest.WantWords(t, s.show(), step.then)

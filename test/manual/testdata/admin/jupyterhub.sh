@@ -3,5 +3,5 @@
 cluster 1
 notebook
 as root@gpu1 'ddocker tag notebook class-notebook'
-grep '^{"limits"' ../../docs/admin/jupyterhub.md | as root@gpu1 'ddocker config apply -'
+as root@gpu1 "set -e; $(grep '^    ddocker user limit' ../../docs/admin/jupyterhub.md)"
 fails 'ddocker run -d --rm --name second'
