@@ -57,9 +57,7 @@ func TestSettingsThatNoHostCanSatisfyGetAWarning(t *testing.T) {
 func TestQuotasBeyondTheGPUsGetAWarning(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		w.SetLimits(settings.Limit{}) // with three GPUs
-		for _, user := range []string{"ann", "bob"} {
-			w.Hosts[0].Want(http.StatusCreated, "", wire.Post, "/ddocker/users?role=user&name="+user, "")
-		}
+		w.Hosts[0].Want(http.StatusCreated, "", wire.Post, "/ddocker/users?role=user&name=bob", "") // beside alice
 		for limits, want := range map[string]string{
 			`"*": {"gpus": 1.5}`:                     "",
 			`"*": {"time": "1h"}`:                    "",
