@@ -73,6 +73,7 @@ type facts struct {
 	exposed   []string // running containers that lose their GPUs when systemd reloads
 
 	mark                     string // the same under all names and addresses of one machine
+	account                  string // with which ssh has logged in
 	name, address, agentPort string
 	advertise                string // the address, if the agent would not choose it by itself
 	listening                bool   // something has the agent's port
@@ -110,7 +111,7 @@ func parseFacts(text string) (facts, error) {
 		system: m["system"], arch: strings.NewReplacer("x86_64", "amd64", "aarch64", "arm64").Replace(m["arch"]),
 		glibc: m["glibc"], format: m["format"], systemd: m["systemd"] != "", dockerd: m["dockerd"] != "", docker: m["docker"],
 		hasGPUHardware: m["cards"] != "", toolkit: m["toolkit"] != "", gpus: m["gpus"], driverFault: m["driver"], mark: m["mark"],
-		name: m["name"], address: withoutPort(m["address"]), agentPort: m["port"], advertise: m["advertise"],
+		account: m["account"], name: m["name"], address: withoutPort(m["address"]), agentPort: m["port"], advertise: m["advertise"],
 		listening: m["listening"] != "", firewall: m["firewall"],
 		program: m["program"], data: m["data"], version: m["version"], built: m["built"], packaged: m["package"],
 		installed: m["installed"], running: m["running"], enabled: m["enabled"] != "", joins: m["join"],

@@ -26,7 +26,8 @@ import (
 // site is a set of fake hosts. Each speaks the protocol of host.sh over pipes, and keeps in memory what
 // the steps would do to a machine. It must be used in virtual time. test/systemd runs host.sh itself.
 type site struct {
-	doctorSays string   // the output of the step doctor
+	doctorSays string // the output of the step doctor
+	caller     caller
 	clients    []string // the kinds of clients that setup has at hand
 
 	t       *testing.T
@@ -37,6 +38,7 @@ type site struct {
 	founded  int        // clusters
 	entered  int        // hosts
 	members  []*fakeHost
+	admins   []string        // as "ACCOUNT on HOST"
 	tokens   map[string]bool // unused ones
 	log      []string        // the steps of the last run, as "HOST STEP"
 	mishap   mishap
@@ -108,6 +110,7 @@ func (s *site) setup(o Options) (string, error) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
+	r.findCaller = func() caller { return s.caller }
 	r.release = &release{version: o.Version, arch: "amd64", sum: "sum of " + o.Version, units: "the units", archives: map[string]func() ([]byte, error){
 		"amd64." + bareProgram: func() ([]byte, error) { return []byte(o.Version), nil },
 	}}
@@ -231,7 +234,7 @@ func (s *site) begin(h *fakeHost, step string) mishap {
 }
 
 func (s *site) step(h *fakeHost, step string, args []string) (said string, err error) {
-	if h.running == "" && slices.Contains([]string{"nodes", "token", "leave", "forget"}, step) {
+	if h.running == "" && slices.Contains([]string{"admin", "nodes", "token", "leave", "forget"}, step) {
 		return "", errors.New("the agent does not answer")
 	}
 	switch step {
@@ -277,6 +280,8 @@ func (s *site) step(h *fakeHost, step string, args []string) (said string, err e
 		if h.enabled = true; h.running == "" || args[0] == "restart" {
 			h.running = h.installed
 		}
+	case "admin":
+		s.admins = append(s.admins, args[0]+" on "+h.name)
 	case "streams":
 	case "pause", "pause_level", "resume":
 		h.paused = step != "resume"

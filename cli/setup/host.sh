@@ -59,6 +59,7 @@ step_look() { # NAME_IN_THE_FILE PORT
   fact system "$(. /etc/os-release; echo "${NAME% GNU/Linux} $VERSION_ID")"
   [ -s $run/mark ] || cat /proc/sys/kernel/random/uuid >$run/mark # clones share /etc/machine-id
   fact mark "$(cat $run/mark)"
+  fact account "${SUDO_USER:-root}"
   fact arch "$(uname -m)"
   fact glibc "$(getconf GNU_LIBC_VERSION | cut -d' ' -f2)"
   fact name "$(setting name "$(uname -n | cut -d. -f1)")"
@@ -244,6 +245,11 @@ step_start() {
   [ "${SUDO_USER:-root}" = root ] || gpasswd -a "$SUDO_USER" ddocker >/dev/null
   agent "${1:-start}"
   at_boot enable
+}
+
+step_admin() { # ACCOUNT
+  gpasswd -a "$1" ddocker >/dev/null
+  step_ddocker user role --yes -- "$1" admin &>$run/said || die "$(tail -1 $run/said)"
 }
 
 agent() { # start or restart; if that fails, print the agent's last words

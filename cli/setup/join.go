@@ -156,8 +156,12 @@ func (r *run) enter(ctx context.Context, t *target, token string, variables ...s
 	if _, err := t.do(ctx, append([]string{"enter", base64.StdEncoding.EncodeToString(r.Text), token}, variables...)...); err != nil {
 		return err
 	}
-	_, err := r.sponsor.await(ctx, t, works)
-	return err
+	if _, err := r.sponsor.await(ctx, t, works); err != nil {
+		return err
+	}
+
+	r.appointAdmins(ctx, t)
+	return nil
 }
 
 func isUp(n node) bool  { return n.State != "down" }

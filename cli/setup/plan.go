@@ -34,6 +34,7 @@ type target struct {
 	// clientKind is the kind of the clients for laptops to install last; empty: none.
 	clientKind string
 	warnings   []string // what the action will break
+	admins     []string // its accounts that get the admin role
 	seesMoves  bool     // containers or volumes are moving in its cluster
 
 	did    string // the result in words

@@ -50,7 +50,9 @@ type run struct {
 	connector connector
 	all       []*target
 	sponsor   *target
-	printing  sync.Mutex
+	// findCaller is called after the look at the hosts.
+	findCaller func() caller
+	printing   sync.Mutex
 }
 
 // Run looks at the hosts, shows what it will do, asks, and does it. It returns an error unless every
@@ -74,7 +76,7 @@ func newRun(o Options, open opener) (*run, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", o.File, err)
 	}
-	return &run{Options: o, all: all, connector: connector{open: open, ask: o.Password, passwords: map[string]string{}}}, nil
+	return &run{Options: o, all: all, findCaller: findCaller, connector: connector{open: open, ask: o.Password, passwords: map[string]string{}}}, nil
 }
 
 // perform does the work of [Run], with r.release.
@@ -93,6 +95,7 @@ func (r *run) perform(ctx context.Context) (err error) {
 		err = r.checkLeftOut()
 	}
 	if err == nil {
+		r.planAdmins(r.findCaller())
 		for _, warning := range r.planClients() {
 			fmt.Fprintln(r.Progress, warning)
 		}
@@ -168,6 +171,9 @@ func (r *run) propose(ctx context.Context, hosts []*target, obstacle error) (boo
 	}
 	if err := r.showPlan(hosts); err != nil {
 		return false, err
+	}
+	if admins := r.listAdmins(); admins != nil {
+		fmt.Fprintln(r.Progress, "Besides root, these accounts will administer the cluster: "+strings.Join(admins, ", "))
 	}
 	r.explainExisting(hosts)
 	builds := r.Remove == "" && !r.Uninstall

@@ -32,7 +32,8 @@ func NewSetup(a *command.App) *cobra.Command {
 			"and join the \"workers\" to it. Setup checks all hosts first, shows its plan, and asks for confirmation once.\n\n" +
 			"Run setup again after an interruption, or after adding hosts to the file. That changes neither the existing hosts nor the " +
 			"cluster's settings: to change those, use \"ddocker config apply\".\n\n" +
-			"Setup uses this machine's ssh, with its keys and ~/.ssh/config. The \"user\" of each host must be root or able to use sudo.",
+			"Setup uses this machine's ssh, with its keys and ~/.ssh/config. The \"user\" of each host must be root or able to use sudo. " +
+			"In a new cluster, these accounts get the admin role, and so does yours if this machine is one of the hosts.",
 		Example: "  ddocker config template > info.json\n  ddocker setup info.json\n" +
 			"  ddocker setup --upgrade info.json\n  ddocker setup --remove HOST info.json\n  ddocker setup --uninstall info.json",
 		Args: syntax.Arguments(1, 1),
