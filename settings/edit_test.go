@@ -37,6 +37,7 @@ func TestAnEditChangesOneSetting(t *testing.T) {
 		"Volume-Backup|24h":                `volume_backup: "off" -> "24h"`,
 		"visibility|default":               `visibility: "own" -> "all"`,
 		"buffer.mem|8g":                    `buffer/mem: 2 -> 8`,
+		"defaults/mem-per-gpu|48g":         `defaults/mem_per_gpu: not set -> 48`,
 		"buffer/disk|default":              `buffer/disk: 3 -> not set`,
 		"limits/*/gpus|0.5":                `limits/*/gpus: 2 -> 0.5`,
 		"limits.idle|none":                 `limits/*/idle: "2h" -> "none"`,
@@ -88,6 +89,8 @@ func TestAMistakenEditGetsTheRightForm(t *testing.T) {
 	for typed, want := range map[string]string{
 		"visibilty|own":                  "did you mean visibility?",
 		"idle|2h":                        "did you mean limits/*/idle?",
+		"memory|16g":                     "buffer/mem or defaults/mem?",
+		"limits/*/cpus|4":                "config set defaults/cpu",
 		"buffer/memory|2":                "did you mean mem?",
 		"limits/ann/gpu|default":         "did you mean gpus?",
 		"_note|x":                        "known are type, buffer",

@@ -23,6 +23,9 @@ func (s Settings) Format() []byte {
 		fmt.Fprintf(&b, ",\n    \"disk\": %s", formatGiB(*s.Buffer.Disk))
 	}
 	b.WriteString("\n  },\n\n")
+	if s.Defaults != (Defaults{}) {
+		block(&b, `"defaults": {`, "}", formatDefaults(s.Defaults))
+	}
 	fmt.Fprintf(&b, "  \"start_port_num\": %d,\n\n", s.StartPort)
 	fmt.Fprintf(&b, "  \"image_replicas\": %d,\n  \"image_disk_percent\": %d,\n\n", s.ImageReplicas, s.ImageDisk)
 	fmt.Fprintf(&b, "  \"visibility\": %s,\n", quote(cmp.Or(s.Visibility, VisibleAll)))

@@ -99,6 +99,8 @@ func (r *reader) limits(c cursor) Limits {
 		case !isLine && user != "" && strings.ContainsAny(user[:1], "_/#$"): // a comment, as in other objects
 		case !isLine && slices.Contains(namesBelow("limits"), fieldName(user)):
 			r.fail(at, `limits are given by user: write "limits": {"*": {%s: …}} for everybody`, quote(user))
+		case !isLine && adviseOnDefaults(fieldName(user)) != "":
+			r.fail(at, "%s", adviseOnDefaults(fieldName(user)))
 		case user != Everybody && !ValidAccount(user):
 			r.fail(at, `must be "*" or the name of a user or an account: %s`, AccountNameRule)
 		default:

@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -28,6 +29,8 @@ func namesBelow(group string) []string {
 	switch group {
 	case "buffer":
 		return namesOf(bufferFields(nil))
+	case "defaults":
+		return namesOf(defaultFields(nil))
 	case "limits":
 		return namesOf(limitFields(nil))
 	}
@@ -103,7 +106,11 @@ func findLimit(name string, present *hujson.Value) ([]string, error) {
 	switch {
 	case slices.Contains(namesBelow("limits"), limit):
 		return []string{"limits", user, limit}, nil
-	case present != nil && indexOf(present, name) >= 0, at < 0:
+	case present != nil && indexOf(present, name) >= 0:
+		return []string{"limits", name}, nil
+	case adviseOnDefaults(limit) != "":
+		return nil, errors.New(adviseOnDefaults(limit))
+	case at < 0:
 		return []string{"limits", name}, nil
 	}
 	return nil, fmt.Errorf("there is no limit %q: %s", limit, suggest(limit, namesBelow("limits")))
@@ -111,7 +118,9 @@ func findLimit(name string, present *hujson.Value) ([]string, error) {
 
 // noSuchSetting also looks into the groups, because people leave out their names.
 func noSuchSetting(name, top string) error {
-	meant := slices.DeleteFunc(Names(), func(full string) bool { return !strings.HasSuffix(full, "/"+top) })
+	meant := slices.DeleteFunc(Names(), func(full string) bool {
+		return !strings.HasSuffix(full, "/"+strings.NewReplacer("memory", "mem", "cpus", "cpu", "cores", "cpu").Replace(top))
+	})
 	if len(meant) > 0 {
 		return fmt.Errorf("there is no setting %q: did you mean %s?", name, strings.Join(meant, " or "))
 	}

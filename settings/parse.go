@@ -118,6 +118,7 @@ func (r *reader) settingFields(f *File) []field {
 			c.members(func(name string, c cursor) { f.Types = append(f.Types, r.typ(name, c)) })
 		}},
 		{"buffer", func(c cursor) { c.fields(bufferFields(&f.Buffer)...) }},
+		{"defaults", func(c cursor) { c.fields(defaultFields(&f.Defaults)...) }},
 		{"start_port_num", func(c cursor) { f.StartPort = uint16(c.whole(1, 65535)) }},
 		{"additional_options", func(c cursor) {
 			c.elements(func(_ int, c cursor) {

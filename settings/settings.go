@@ -73,6 +73,8 @@ type Settings struct {
 	NetworkPlain bool `json:",omitempty"`
 	// Limits say when containers are preempted for others.
 	Limits Limits `json:",omitzero"`
+	// Defaults limit the cores and memory of containers that name none.
+	Defaults Defaults `json:",omitzero"`
 	// Notify has the addresses of webhooks for notices. They are secrets.
 	Notify []string `json:",omitempty"`
 }

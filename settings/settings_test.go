@@ -35,6 +35,7 @@ func TestTemplateIsAValidFile(t *testing.T) {
 			{Name: "24 CPUS, 128 GB, 2 TITAN XP", Cores: 24, Memory: 128 * gib, GPUs: []string{"TITAN Xp", "TITAN Xp"}},
 		},
 		Buffer:        settings.Buffer{Cores: 5, Memory: 10 * gib},
+		Defaults:      settings.Defaults{MilliCPU: 16_000, MilliCPUPerGPU: 16_000, Memory: 32 * gib, MemoryPerGPU: 48 * gib},
 		StartPort:     25000,
 		ImageReplicas: 2,
 		ImageDisk:     85,

@@ -31,6 +31,8 @@ func (c cursor) fields(known ...field) {
 		case isComment(name):
 		case c.path == "" && slices.Contains(retiredFields, name):
 			c.reader.warn(at, "this setting is gone, and is ignored: delete it")
+		case strings.HasPrefix(fieldName(c.path), "/limits/") && adviseOnDefaults(name) != "":
+			c.reader.fail(at, "%s", adviseOnDefaults(name))
 		case meant != "":
 			c.reader.fail(at, "unknown field (did you mean %s?)", meant)
 		default:

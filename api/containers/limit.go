@@ -12,6 +12,7 @@ import (
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
 	"ddocker/sched"
+	"ddocker/settings"
 )
 
 // update asks the holder to change the limits of a container. Higher limits need free capacity on that
@@ -58,7 +59,7 @@ func (a *Containers) admitUpdate(c *fleet.Call, fields map[string]json.RawMessag
 
 // The least that engines accept.
 const (
-	leastMemory   = 6 << 20
+	leastMemory   = settings.LeastMemory
 	leastNanoCPUs = 1e7
 )
 

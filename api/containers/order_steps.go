@@ -12,6 +12,7 @@ import (
 	"ddocker/api/request"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
+	"ddocker/machine/engine"
 	"ddocker/protocol"
 	"ddocker/settings"
 )
@@ -37,6 +38,7 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 		r.checkUse,
 
 		// The body for the engine.
+		r.dropDefaults,
 		r.addOptions,
 		r.resolveVolumes,
 		r.readSpec,
@@ -169,6 +171,12 @@ func (r *orderReader) checkUse() error {
 		r.top["Image"] = wire.Raw(r.api.images.ResolveHostPrefix(r.call, ref))
 	}
 	return r.api.usable(r.call, r.top)
+}
+
+// dropDefaults keeps a copy of a container, as watchtower makes it, from reserving what only limited the original.
+func (r *orderReader) dropDefaults() error {
+	engine.DropDefaults(r.top)
+	return nil
 }
 
 // addOptions applies additional_options to the containers of ddocker's own commands, and to those that ask for a type or ports.

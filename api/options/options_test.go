@@ -3,6 +3,7 @@ package options_test
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"reflect"
 	"testing"
 
@@ -134,10 +135,11 @@ func TestAFlagFillsItsFieldOfAnEmptyBody(t *testing.T) {
 
 func TestWhatTheClusterDecidesIsRefusedByName(t *testing.T) {
 	const sized = " is decided by the cluster: use service types"
+	const hasDefault = ` has a setting of its own, which holds for all containers: use "ddocker config set defaults/%s", or service types`
 	for line, want := range map[string]string{
 		"--gpus all":                    "--gpus" + sized,
-		"--cpus=2":                      "--cpus" + sized,
-		"-m 1g":                         "--memory" + sized,
+		"--cpus=2":                      "--cpus" + fmt.Sprintf(hasDefault, "cpu 8"),
+		"-m 1g":                         "--memory" + fmt.Sprintf(hasDefault, "mem 16g"),
 		"--cpuset-cpus 0-3":             "--cpuset-cpus" + sized,
 		"-p 80:80":                      "--publish is decided by the cluster: it chooses ports from start_port_num up",
 		"-P":                            "--publish-all is decided by the cluster: it chooses ports from start_port_num up",

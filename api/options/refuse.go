@@ -6,6 +6,8 @@ type refusal string
 
 const (
 	sized    refusal = "is decided by the cluster: use service types"
+	ofCores  refusal = `has a setting of its own, which holds for all containers: use "ddocker config set defaults/cpu 8", or service types`
+	ofMemory refusal = `has a setting of its own, which holds for all containers: use "ddocker config set defaults/mem 16g", or service types`
 	ported   refusal = "is decided by the cluster: it chooses ports from start_port_num up"
 	single   refusal = "belongs to one container, not to all of them"
 	attached refusal = "needs a client that waits for the container"
@@ -36,9 +38,9 @@ func refusals() []refused {
 		{name: "attach", short: "a", why: attached},
 		{name: "cidfile", why: single},
 		{name: "cpu-period", why: sized},
-		{name: "cpu-quota", why: sized},
+		{name: "cpu-quota", why: ofCores},
 		{name: "cpu-shares", short: "c", why: sized},
-		{name: "cpus", why: sized},
+		{name: "cpus", why: ofCores},
 		{name: "cpuset-cpus", why: sized},
 		{name: "cpuset-mems", why: sized},
 		{name: "detach", short: "d", why: attached, bare: true},
@@ -50,7 +52,7 @@ func refusals() []refused {
 		{name: "label-file", why: onHost},
 		{name: "link", why: single},
 		{name: "mac-address", why: single},
-		{name: "memory", short: "m", why: sized},
+		{name: "memory", short: "m", why: ofMemory},
 		{name: "memory-reservation", why: sized},
 		{name: "name", why: single},
 		{name: "network-alias", why: single},

@@ -29,7 +29,7 @@ const (
 var rules = []rule{
 	{check: checkLost, explain: (*explainer).lost, place: alone},
 	{check: checkMoving, explain: (*explainer).moving, place: alone},
-	{check: checkLastRun, explain: (*explainer).lastRun, place: before},
+	{check: checkLastRun, explain: (*explainer).lastRunAndLimit, place: before},
 	{check: checkUnreachable, explain: (*explainer).unreachable},
 	{check: checkStartFailed, explain: (*explainer).startFailed, place: before},
 	{check: checkNoHost, explain: (*explainer).noHost},

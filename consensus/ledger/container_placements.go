@@ -124,7 +124,7 @@ func (l *Ledger) decide(c *Reserve, at time.Time) (*Placement, *Refusal) {
 		Request: c.Request, Grant: *grant, Created: at.UTC(), Networks: c.Networks, Volumes: c.Volumes, Project: c.Project, Apart: c.Apart,
 		Asked: c.Asked, Replaces: replaces, Mounted: c.Mounted, ImageMounts: c.ImageMounts, Labels: c.Labels, Endpoints: endpoints,
 		Last: last, QueueEntry: entry, Time: c.Time, Spare: c.Spare, AutoRemove: c.AutoRemove, Patient: c.Wait, Job: job, Backup: newBackup(c.Backup, c.Pause, c.Keep),
-		Failover: c.Failover, UsualDelay: c.UsualDelay, Avoids: c.Avoids, Privileges: c.Privileges, Data: c.Data,
+		Failover: c.Failover, UsualDelay: c.UsualDelay, Avoids: c.Avoids, Privileges: c.Privileges, Data: c.Data, Defaults: l.settings.Defaults,
 	}, nil
 }
 

@@ -163,6 +163,8 @@ type Placement struct {
 	Request   sched.Request `json:"request"`
 	Grant     sched.Grant   `json:"grant"`
 	Created   time.Time     `json:"created"` // the leader's time when it was reserved
+	// Defaults are those that the lab had when it was reserved: see [Ledger.DefaultLimits].
+	Defaults settings.Defaults `json:"defaults,omitzero"`
 	// FormerName is the name that its engine may still have, after a [RenameJob] and until a [ConfirmName].
 	FormerName string `json:"formerName,omitempty"`
 	// Account replaces the owner in quotas and usage. Only an administrator can set it: see [Placement.CountsFor].

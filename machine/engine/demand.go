@@ -39,12 +39,17 @@ func demandOf(in container.InspectResponse, nvidia func(runtime string) bool) (d
 	if aliasOf(h) != "" && in.Config != nil {
 		gpus = slices.Sorted(slices.Values(VisibleGPUs(in.Config.Env).Names))
 	}
+	own := h.Resources
+	if in.Config != nil {
+		own = ownResources(own, in.Config.Labels)
+	}
+
 	return demand{
 		cores:    cores,
-		nanoCPUs: cpuLimit(h.Resources),
+		nanoCPUs: cpuLimit(own),
 		quota:    h.CPUQuota,
 		period:   h.CPUPeriod,
-		memory:   h.Memory,
+		memory:   own.Memory,
 		gpus:     gpus,
 		alias:    aliasOf(h),
 		rules:    grantRulesOf(h),

@@ -67,6 +67,7 @@ func Rebuild(inspection []byte, restart string, beside bool) ([]byte, error) {
 		endpoints[name] = askedEndpoint(at, short)
 	}
 	in.Config["HostConfig"] = encoded(in.HostConfig)
+	DropDefaults(in.Config)
 	in.Config["NetworkingConfig"] = encoded(map[string]any{"EndpointsConfig": endpoints})
 	return json.Marshal(in.Config)
 }

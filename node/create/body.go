@@ -33,6 +33,9 @@ func (n *Creator) CompleteBody(body []byte, p *ledger.Placement, shared sched.CP
 	if err == nil {
 		body, err = WriteGrant(body, p, shared, gpus)
 	}
+	if err == nil {
+		body, err = writeDefaults(body, n.findDefaults(p))
+	}
 	if err == nil && gpus.Way != engine.ByAlias { // an alias brings the files of its GPUs
 		body, err = WriteGPUFiles(body, p.Grant.GPUs, n.GPUs.Files())
 	}

@@ -32,7 +32,8 @@ func ArrivalBody(inspection []byte, p *ledger.Placement) ([]byte, error) {
 	if err := errors.Join(json.Unmarshal(inspection, &was), json.Unmarshal(body, &top)); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(top.Get("HostConfig", &h), top.Get("Labels", &labels), top.Get("Env", &env)); err != nil {
+	// Unlike the inspection, the body lacks the lab's defaults.
+	if err := errors.Join(top.Get("HostConfig", &h), top.Get("HostConfig", &was.HostConfig.memoryLimits), top.Get("Labels", &labels), top.Get("Env", &env)); err != nil {
 		return nil, err
 	}
 	switch {

@@ -1,9 +1,12 @@
 package cluster
 
 import (
+	"errors"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"ddocker/cli/command"
 	"ddocker/cli/command/completion"
@@ -45,6 +48,13 @@ func NewUserLimit(a *command.App) *cobra.Command {
 	c.Flags().BoolVar(&resets, "reset", false, "Remove all other limits of the user, or those for everybody")
 	c.Flags().BoolVarP(&forces, "force", "f", false, "Accept a user whom the cluster does not know yet")
 	addReviewFlags(c, &change.review)
+
+	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
+		if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok && slices.Contains([]string{"m", "mem", "memory", "cpu", "cpus", "cores"}, unknown.GetSpecifiedName()) {
+			return syntax.UsageError{Command: c, Code: 125, Message: err.Error() + `: users have no limit on cores or memory, but containers get one with "ddocker config set defaults/mem 16g" or defaults/cpu`}
+		}
+		return syntax.FlagError(c, err)
+	})
 
 	c.RunE = func(c *cobra.Command, args []string) error {
 		user := "*"

@@ -36,7 +36,7 @@ func newConfigSet(a *command.App) *cobra.Command {
 			"A list takes several values, or \"none\". Write -- before values that begin with a dash. " +
 			"The value - is read from standard input, which keeps a webhook out of the shell's history.",
 		Example: "  ddocker config set volume_backup 24h\n" +
-			"  ddocker config set buffer/mem 8g\n" +
+			"  ddocker config set defaults/mem 16g\n" +
 			"  ddocker config set --add allow cap-add=SYS_PTRACE\n" +
 			"  ddocker config set --add additional_options -- '-v /data:/data:ro'\n" +
 			"  ddocker config set type/small 8 48 'RTX 3090'",

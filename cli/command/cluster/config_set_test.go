@@ -119,6 +119,7 @@ func TestUserLimitChangesTheNamedLimits(t *testing.T) {
 		{"carol --gpus 4 --time none", 0, "Applied", `"carol": {"gpus": 4, "time": "none"}`},
 		{"carol --reset --hard-gpus 1", 0, "Applied", `"carol": {"hard_gpus": 1}`},
 		{"carol --idle 2", 1, "limits/carol/idle: must be a time", `"carol": {"hard_gpus": 1}`},
+		{"--mem 16g", 125, "config set defaults/mem", ""},
 		{"carol", 125, "name a limit", ""},
 		{"karol --gpus 4", 1, "knows a user karol", `"72h"},` + "\n" + `    "carol": {"hard_gpus": 1}` + "\n"},
 		{"karol --gpus 4 --force", 0, "Applied", `"karol": {"gpus": 4}`},
