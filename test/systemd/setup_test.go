@@ -32,6 +32,7 @@ func TestSetupMakesAClusterOfBareHosts(t *testing.T) {
 	_, try, _ := strings.Cut(out, "Try: ")
 	s.shows(s.sh(try), "^h3 .* alive")
 	s.isOneCluster()
+	s.shows(s.sh("ssh boss@h2 ddocker whoami"), "^Role: +admin$")
 	s.hosts[2].creates("first")
 	for _, h := range s.hosts {
 		out += h.sh("journalctl -o export; cat /etc/default/ddocker /var/lib/ddocker/audit/* || true")

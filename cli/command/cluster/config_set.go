@@ -40,11 +40,16 @@ func newConfigSet(a *command.App) *cobra.Command {
 			"  ddocker config set --add allow cap-add=SYS_PTRACE\n" +
 			"  ddocker config set --add additional_options -- '-v /data:/data:ro'\n" +
 			"  ddocker config set type/small 8 48 'RTX 3090'",
-		Args:              syntax.Arguments(2, -1),
+		Args:              syntax.Arguments(1, -1),
 		ValidArgsFunction: completeSettings(a),
 		RunE: func(c *cobra.Command, args []string) error {
 			edit := protocol.SettingEdit{Name: args[0], Values: args[1:]}
+			if name, value, isPair := strings.Cut(edit.Name, "="); isPair && len(args) == 1 {
+				edit.Name, edit.Values = name, []string{value}
+			}
 			switch {
+			case len(edit.Values) == 0:
+				return syntax.UsageError{Command: c, Code: 125, Message: `the setting needs a value: "ddocker config show" prints the present one, and "ddocker config unset" returns to the default`}
 			case adds && removes:
 				return syntax.UsageError{Command: c, Code: 125, Message: "give either --add or --remove"}
 			case adds:

@@ -89,7 +89,8 @@ func TestConfigSetChangesOneSetting(t *testing.T) {
 
 	s.run(t, "", "config set notify -").Wants(t, 1, "", "standard input has no value")
 	s.run(t, "", "config set image_replicas 3").Wants(t, 0, "", "image_replicas: 2 -> 3")
-	s.run(t, "", "config set image_replicas 3").Wants(t, 0, "", "like that already")
+	s.run(t, "", "config set image_replicas=3").Wants(t, 0, "", "like that already")
+	s.run(t, "", "config set image_replicas").Wants(t, 125, "", "needs a value")
 	s.run(t, "", "config set image_replicas many").Wants(t, 1, "", "nothing was changed: image_replicas: must be a number")
 	s.run(t, "", "config set additional_options -v /a:/a").Wants(t, 125, "", "write -- before it")
 	s.run(t, "", "config set additional_options -- -v /a:/a").Wants(t, 0, "", `["-v /a:/a"]`)
