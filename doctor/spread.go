@@ -79,7 +79,7 @@ func spreadFaults(f *Facts) (found []complaint) {
 	if s.Survey.Userspace && !s.Plain {
 		found = append(found, noteUnless(false, one("its kernel has no WireGuard, so the agent itself encrypts the traffic of multi-host networks: "+
 			"that takes a core or two, may not fill a gigabit link, and stops the traffic while the agent is down", "",
-			`boot a kernel with the module wireguard; if the hosts have a private switch, you can set "network_encryption": "off" instead`))...)
+			`boot a kernel with the module wireguard; if the hosts have a private switch, you can run "ddocker config set network_encryption off" instead`))...)
 	}
 	if s.Port != 0 && f.Firewall == "ufw" && f.FiltersBridges && s.Rules != nil && s.Rules.Blind == "" && !s.Rules.HasChain() {
 		found = append(found, noteUnless(false, one("its Docker Engine does not use iptables, and br_netfilter is on: ufw then drops TCP between containers, also on one host",
@@ -95,7 +95,7 @@ func plainPackets(c *Cluster) []complaint {
 	return noteUnless(false, []complaint{{
 		Host: c.Self.Name, Problem: fmt.Sprintf("multi-host networks are not encrypted on any host: "+
 			"any machine or container that reaches port %d/udp of a host can send packets into every user's network, and any machine on the path can read them", c.SpreadPort),
-		Advice: `let only the cluster's hosts reach that port, or set "network_encryption": "on" in info.json`,
+		Advice: `let only the cluster's hosts reach that port, or run "ddocker config set network_encryption on"`,
 	}})
 }
 

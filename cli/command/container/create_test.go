@@ -212,7 +212,7 @@ func TestCreateWithoutTypesOrImagesSaysWhatToDo(t *testing.T) {
 	g := clitest.NewAgent(t)
 	g.Answers("GET /ddocker/settings", http.StatusOK, `{}`)
 	g.Answers("GET /images/json", http.StatusOK, `[]`)
-	g.Runs(t, "", "create", "--type", "0").Wants(t, 125, "", "Error: the cluster has no types", "--cpus", "ddocker config edit")
+	g.Runs(t, "", "create", "--type", "0").Wants(t, 125, "", "Error: the cluster has no types", "--cpus", "ddocker config set type/")
 	g.Runs(t, "", "create", "--cpus", "1", "--ports", "0").Wants(t, 125, "", "Error: no host has an image")
 }
 

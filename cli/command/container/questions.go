@@ -78,7 +78,7 @@ func chooseType(ctx context.Context, menu []string, o *CreateOptions, p *console
 	chosen, err := strconv.Atoi(o.ServiceType)
 	named := o.ServiceType != "" && err != nil
 	if len(menu) == 0 {
-		return errors.New(`the cluster has no types: give --cpus, --memory and --gpus in place of --type, or ask an admin to add types with "ddocker config edit"`)
+		return errors.New(`the cluster has no types: give --cpus, --memory and --gpus in place of --type, or ask an admin to add one, as with "ddocker config set type/small 4 16"`)
 	}
 	switch {
 	case o.ServiceType == "":
