@@ -250,6 +250,9 @@ func (w Words) describeLeaving(is *protocol.Prospect, now time.Time) string {
 	if !is.Latest.IsZero() {
 		when = "by " + FormatClock(is.Latest, now) + " at the latest"
 	}
+	if !is.Ends.IsZero() && is.Ends.Before(is.Latest) { // the time that the tables show
+		when = "by " + FormatClock(is.Ends, now) + ", or with a stop timeout " + when
+	}
 	return who + " " + w.Choose("will be preempted", verb) + " " + when
 }
 

@@ -28,13 +28,8 @@ const (
 //
 // The container ends with its first process. So if the engine's signal may end that, it comes after the others have
 // ended: at the latest after half of the grace for a program that handles it, and else at the end. The workers of a launcher
-// and the program of a wrapper have the whole grace.
+// and the program of a wrapper have the whole grace. A container in which no program would get the signal has none.
 func (e *Engine) Terminate(ctx context.Context, id string, grace time.Duration, done Signalled, note func(Signalled)) error {
-	return e.stopAll(ctx, id, grace, untilEnded, done, note)
-}
-
-// Conclude is [Engine.Terminate] without a grace for a container in which no program would get the signal.
-func (e *Engine) Conclude(ctx context.Context, id string, grace time.Duration, done Signalled, note func(Signalled)) error {
 	return e.stopAll(ctx, id, grace, ifHeard, done, note)
 }
 
@@ -55,8 +50,7 @@ func (e *Engine) AbandonStop(id string) {
 type patience int
 
 const (
-	untilEnded patience = iota // all
-	ifHeard                    // all if another program handles it, so that a script can copy the checkpoint
+	ifHeard    patience = iota // all if another program handles it, so that a script can copy the checkpoint
 	untilSaved                 // as much as the other programs take
 )
 
@@ -80,7 +74,7 @@ func (e *Engine) stopAll(ctx context.Context, id string, grace time.Duration, pa
 		switch {
 		case patient == untilSaved: // a shell may have a trap for its end
 			grace = map[inside.Hearing]time.Duration{inside.Handled: grace, inside.Fatal: time.Second}[others.First]
-		case patient == ifHeard && others.First == inside.Dropped && done == SignalledNone:
+		case others.First == inside.Dropped && done == SignalledNone:
 			grace = 0
 		}
 	}

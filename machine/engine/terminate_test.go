@@ -164,7 +164,7 @@ func TestARunTellsItsCPUTimeUntilItEnds(t *testing.T) {
 			return used > 200*time.Millisecond
 		})
 		// No program handles the signal, so the hour does not pass.
-		if err := e.Conclude(ctx, id, time.Hour, engine.SignalledNone, func(engine.Signalled) {}); err != nil {
+		if err := e.Terminate(ctx, id, time.Hour, engine.SignalledNone, func(engine.Signalled) {}); err != nil {
 			t.Fatal(err)
 		}
 		if again, err := e.FindRun(ctx, id); again != nil || err != nil {

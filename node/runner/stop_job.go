@@ -122,7 +122,7 @@ func (n *Runners) finishEnding(r *runner, container string) error {
 			return err
 		}
 		if left := max(0, time.Until(e.Until)); left == 0 || e.Signalled != engine.SignalledAll {
-			return n.Cfg.Engine.Conclude(n.Life, container, left, e.Signalled, func(done engine.Signalled) {
+			return n.Cfg.Engine.Terminate(n.Life, container, left, e.Signalled, func(done engine.Signalled) {
 				now := *e
 				now.Signalled = done
 				n.note(r, func(notes *Notes) { notes.Ending = &now })
