@@ -89,7 +89,7 @@ func BenchmarkHostileAllot(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				if _, shortage, ok := Allocate(h, r, 25000, nil); !ok {
-					m := NoFit{r, []Shortage{shortage}}
+					m := NoFit{Request: r, Shortages: []Shortage{shortage}}
 					_ = m.Error()
 				}
 			}

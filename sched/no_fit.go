@@ -14,6 +14,8 @@ const shownHosts = 4
 type NoFit struct {
 	Request   *Request
 	Shortages []Shortage
+	// IsConfined says that some hosts are closed to the request, and may have what it asks for.
+	IsConfined bool
 }
 
 // Error returns the refusal in one sentence, with the reasons grouped by kind, worst first.
@@ -40,13 +42,18 @@ func (m *NoFit) Error() string {
 
 // refusal begins the sentence. The shortages are sorted by kind.
 func (m *NoFit) refusal(shortages []Shortage) string {
+	none := "no host"
+	if m.IsConfined {
+		none = "no eligible host"
+	}
+
 	if shortages[len(shortages)-1].Kind == Unsuited {
-		return "no host can run the image with " + m.Request.String() + ": "
+		return none + " can run the image with " + m.Request.String() + ": "
 	}
 	if wanted := m.Request.String(); wanted != anything {
-		return "no host has " + wanted + " free: "
+		return none + " has " + wanted + " free: "
 	}
-	return "no host can take " + anything + ": "
+	return none + " can take " + anything + ": "
 }
 
 // only explains why other hosts were not considered.
@@ -105,7 +112,7 @@ func (m *NoFit) Nameless() *NoFit {
 	for i := range shortages {
 		shortages[i] = shortages[i].Nameless()
 	}
-	return &NoFit{m.Request, shortages}
+	return &NoFit{m.Request, shortages, m.IsConfined}
 }
 
 // WithoutRules returns the error for a reader who may not see the request's container. Its rules and the
@@ -123,7 +130,7 @@ func (m *NoFit) WithoutRules() *NoFit {
 			shortages[i].What = "something else"
 		}
 	}
-	return &NoFit{&r, shortages}
+	return &NoFit{&r, shortages, m.IsConfined}
 }
 
 // Nameless returns the shortage for a reader who may not see who has unavailable GPUs.

@@ -14,7 +14,7 @@ func TestARefusalExplainsItself(t *testing.T) {
 		{"no host has joined the cluster that could take 8 cores", NoFit{Request: &cores}},
 		{
 			"no host has 2× TITAN Xp free: gpu3 is drained; gpu1 has 1× TITAN Xp free, gpu2 has 0× TITAN Xp free",
-			NoFit{&titans, []Shortage{
+			NoFit{Request: &titans, Shortages: []Shortage{
 				{Host: "gpu2", Kind: NoGPU, Need: 2, What: "TITAN Xp"},
 				{Host: "gpu1", Kind: NoGPU, Need: 2, Free: 1, What: "TITAN Xp"},
 				{Host: "gpu3", Kind: Unschedulable, What: "drained"},
@@ -22,24 +22,24 @@ func TestARefusalExplainsItself(t *testing.T) {
 		},
 		{
 			"no host has 8 cores free: a has 7 cores free, b has 7 cores free, c has 7 cores free, d has 7 cores free, and 2 more hosts likewise",
-			NoFit{&cores, []Shortage{
+			NoFit{Request: &cores, Shortages: []Shortage{
 				{Host: "f", Kind: NoCores, Free: 7000}, {Host: "e", Kind: NoCores, Free: 7000}, {Host: "d", Kind: NoCores, Free: 7000},
 				{Host: "c", Kind: NoCores, Free: 7000}, {Host: "b", Kind: NoCores, Free: 7000}, {Host: "a", Kind: NoCores, Free: 7000},
 			}},
 		},
 		{
 			"no host has 1 core free: no host is named gpu9",
-			NoFit{&onGPU9, []Shortage{{Host: "gpu1", Kind: OtherHost, What: "gpu9"}, {Host: "gpu2", Kind: OtherHost, What: "gpu9"}}},
+			NoFit{Request: &onGPU9, Shortages: []Shortage{{Host: "gpu1", Kind: OtherHost, What: "gpu9"}, {Host: "gpu2", Kind: OtherHost, What: "gpu9"}}},
 		},
 		{
 			"no host has 1 core free: gpu9 has 0.5 cores free",
-			NoFit{&onGPU9, []Shortage{{Host: "gpu1", Kind: OtherHost, What: "gpu9"}, {Host: "gpu9", Kind: NoCores, Free: 500}}},
+			NoFit{Request: &onGPU9, Shortages: []Shortage{{Host: "gpu1", Kind: OtherHost, What: "gpu9"}, {Host: "gpu9", Kind: NoCores, Free: 500}}},
 		},
 		{
 			"no host has 1 core free: gpu9 is unreachable (only gpu9 will do: container db is there)",
-			NoFit{&besideDB, []Shortage{{Host: "gpu1", Kind: OtherHost, What: "gpu9"}, {Host: "gpu2", Kind: Unschedulable, What: "drained"}, {Host: "gpu9", Kind: Unschedulable, What: "unreachable"}}},
+			NoFit{Request: &besideDB, Shortages: []Shortage{{Host: "gpu1", Kind: OtherHost, What: "gpu9"}, {Host: "gpu2", Kind: Unschedulable, What: "drained"}, {Host: "gpu9", Kind: Unschedulable, What: "unreachable"}}},
 		},
-		{"no host can take a container: gpu1 is drained", NoFit{&Request{}, []Shortage{{Host: "gpu1", Kind: Unschedulable, What: "drained"}}}},
+		{"no host can take a container: gpu1 is drained", NoFit{Request: &Request{}, Shortages: []Shortage{{Host: "gpu1", Kind: Unschedulable, What: "drained"}}}},
 	} {
 		if got := c.m.Error(); got != c.want {
 			t.Errorf("got  %q\nwant %q", got, c.want)
@@ -106,7 +106,7 @@ func TestARefusalSaysWhichGPUsAreUnavailableAndWhy(t *testing.T) {
 }
 
 func TestOtherUsersDoNotReadWhyAHostIsRuledOut(t *testing.T) {
-	noFit := (&NoFit{&Request{}, []Shortage{RuledOut("gpu1", "volume data is moving")}}).Nameless()
+	noFit := (&NoFit{Request: &Request{}, Shortages: []Shortage{RuledOut("gpu1", "volume data is moving")}}).Nameless()
 	if got := noFit.Shortages[0].String(); got != "gpu1 is ruled out: volume data is moving" {
 		t.Errorf("the owner reads %q", got)
 	}

@@ -73,14 +73,19 @@ func (v *jobsView) explainPeers(p *ledger.Placement) string {
 // explainCapacity says how far a whole gang that waits is from its places.
 func (a *Explainer) explainCapacity(l *ledger.Ledger, p *ledger.Placement, now time.Time) string {
 	capacity, size := l.CountFitting(p, now, a.Hosts.Answers), p.Gang().Size
-	needs := fmt.Sprintf("it needs %d hosts", size)
+	host := "host"
+	if len(l.MayTakeAfterCopy(p)) < l.NodeCount() {
+		host = "eligible host"
+	}
+
+	needs := fmt.Sprintf("it needs %d %ss", size, host)
 	switch {
 	case capacity == size:
 		return aboutToStart
 	case p.Gang().Bound:
 		needs = "it needs the hosts that have its files, " + joinHosts(l, l.Peers(p))
 	case size == 1:
-		needs = "it needs 1 host"
+		needs = "it needs 1 " + host
 	}
 	has := map[int]string{0: "none has", 1: "1 has"}[capacity]
 	if has == "" {

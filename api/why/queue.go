@@ -143,10 +143,31 @@ func (q *queueView) explain(p *ledger.Placement, row protocol.Waiting) Waiter {
 	all := q.findOutlook(p)
 	row.FitsAt, row.Why = all.fitsAt, complete(all.whole)
 	w := Waiter{row, waitReasons{complete(all.why.owner), complete(all.why.others)}}
+	if all.lacks && moves == "" && all.isTied {
+		tie := q.describeTie(p)
+		w.Why, w.why.owner, w.why.others = w.Why+"; "+tie, w.why.owner+"; "+tie, w.why.others+"; it is tied to its host"
+	}
 	if all.lacks {
 		noteUnaided(l, p, &w, q.now)
 	}
 	return w
+}
+
+// describeTie says why a queued container waits only for its own host, and how it can use another one.
+func (q *queueView) describeTie(p *ledger.Placement) string {
+	tied := "it is tied to host " + q.ledger.NodeName(p.Node)
+	if why := q.ledger.WhyTied(p); why != "" {
+		return tied + ", because " + why
+	}
+	if !p.WaitsWithFiles() {
+		return fmt.Sprintf(`%s: see "ddocker why %s"`, tied, p.Name)
+	}
+
+	tied += ", which has its files"
+	if p.MayRelocateUnasked() { // a job moves by itself when that is worth it
+		return tied
+	}
+	return fmt.Sprintf(`%s: "ddocker start --wait --move %s" lets it take them to another host`, tied, p.Name)
 }
 
 // findOutlook is [Explainer.outlookOf], once for all containers that wait for the same.
@@ -156,7 +177,7 @@ func (q *queueView) findOutlook(p *ledger.Placement) outlook {
 	excluded := listQueueExclusions(l, p, hosts)
 	key := string(wire.Raw(p.Request)) + fmt.Sprint(p.Time, p.Volumes, p.QueueEntry.Follows, excluded, l.InputsOf(p).Need(&p.Request))
 	if len(hosts) == 1 {
-		key += hosts[0].ID
+		key += fmt.Sprint(hosts[0].ID, p.Node, p.WaitsWithFiles())
 	}
 	for _, w := range q.reserving {
 		key += fmt.Sprint(l.Node(w.QueueEntry.Host) != nil && q.reserved.Binds(w, p, w.QueueEntry.Host, q.now))
@@ -176,6 +197,7 @@ func (q *queueView) findOutlook(p *ledger.Placement) outlook {
 type outlook struct {
 	fitsAt *time.Time
 	lacks  bool   // none of the hosts has capacity
+	isTied bool   // only its own host may take it, although its request allows others
 	whole  string // why they wait, for readers who see everything
 	why    waitReasons
 }
@@ -222,6 +244,8 @@ func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sc
 			noFit.Shortages, at = append(noFit.Shortages, sched.Shortage{Host: h.Name, Kind: sched.Unschedulable, What: describeSkip(p, h.ID)}), retry
 		} else if !inputs.AreOn(h.ID) {
 			awaitsCopy = true
+		} else if !a.Hosts.Answers(h.ID) {
+			noFit.Shortages = append(noFit.Shortages, sched.Shortage{Host: h.Name, Kind: sched.Unschedulable, What: "not answering"})
 		}
 		if known && inputs.AreOn(h.ID) && a.Hosts.Answers(h.ID) && (all.fitsAt == nil || at.Before(*all.fitsAt)) {
 			all.fitsAt = &at
@@ -234,16 +258,31 @@ func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sc
 		all.whole, all.why = lacksCopy, waitReasons{lacksCopy, lacksCopy}
 		return all
 	}
-	if all.lacks = len(noFit.Shortages) >= len(hosts); all.lacks {
-		for _, x := range excluded {
-			noFit.Shortages = append(noFit.Shortages, x.Shortage())
-		}
+	if all.lacks = len(noFit.Shortages) >= len(hosts); !all.lacks {
+		return all
 	}
-	if len(noFit.Shortages) > 0 {
-		nameless := noFit.Nameless()
-		all.whole, all.why = noFit.Error(), waitReasons{nameless.Error(), nameless.WithoutRules().Error()}
+
+	for _, x := range excluded {
+		noFit.Shortages = append(noFit.Shortages, x.Shortage())
 	}
+	all.isTied = len(hosts) == 1 && hosts[0].ID == p.Node && isKeptByFiles(l, p)
+	isClosed := func(s sched.Shortage) bool { return s.Kind <= sched.Unschedulable }
+	noFit.IsConfined = len(hosts) < l.NodeCount() || slices.ContainsFunc(noFit.Shortages, isClosed)
+	nameless := noFit.Nameless()
+	all.whole, all.why = noFit.Error(), waitReasons{nameless.Error(), nameless.WithoutRules().Error()}
 	return all
+}
+
+// isKeptByFiles reports whether a queued container's files, volumes or networks exclude a host that its request admits.
+func isKeptByFiles(l *ledger.Ledger, p *ledger.Placement) bool {
+	eligible := l.Eligibility(p, ledger.ForQueue)
+	return slices.ContainsFunc(l.Hosts(), func(h *sched.Host) bool {
+		if _, isAdmitted := p.Request.Admits(h); !isAdmitted {
+			return false
+		}
+		x, isOut := eligible.RulesOut(l.Node(h.ID))
+		return isOut && x.Rule.Is(ledger.RuleFiles)
+	})
 }
 
 // whyWaiting says why a container waits that cannot be dispatched, or for which a host or a GPU is reserved.
