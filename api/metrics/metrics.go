@@ -142,10 +142,17 @@ func (s *scrape) share(g *usage.GPU, meter *usage.Meter) {
 	}
 }
 
+const utilizationHelp = "Part of the latest sample in which a kernel ran, from 0 to 1."
+
 // gpu adds one GPU. What the driver does not report is left out, not given as 0.
 func (s *scrape) gpu(g *usage.GPU, meter *usage.Meter) {
 	for i := range g.Shares {
 		s.share(&g.Shares[i], meter)
+	}
+	for i := range g.Outsiders {
+		if percent, known := g.Outsiders[i].Utilization(); known && g.Container != "" { // the holder's series leaves that out
+			s.adderFor(&g.Outsiders[i])("utilization_ratio", utilizationHelp, float64(percent)/100)
+		}
 	}
 	add := s.adderFor(g)
 	add("held", "Whether a container holds the GPU.", truth(g.User != ""))
@@ -155,7 +162,7 @@ func (s *scrape) gpu(g *usage.GPU, meter *usage.Meter) {
 		return
 	}
 	if percent, known := g.Utilization(); known {
-		add("utilization_ratio", "Part of the latest sample in which a kernel ran, from 0 to 1.", float64(percent)/100)
+		add("utilization_ratio", utilizationHelp, float64(percent)/100)
 		add("asleep_seconds", "For how long the container that holds the GPU has been idle.", meter.Idle(g).Seconds())
 	}
 	if r.Memory > 0 && r.Used != gpu.Unread {

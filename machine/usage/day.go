@@ -56,8 +56,11 @@ func (d *day) count(m Moment, at int, lasted time.Duration) {
 		if g.Free || g.open {
 			d.add(subject{free, "", g.Model}, at, max(0, left))
 		}
-		if g.User != "" && len(g.Shares) == 0 {
+		if g.User != "" && len(g.Shares) == 0 && !g.isOnlyOutsiders {
 			d.countHeld(&g, at, ms)
+		}
+		for i := range g.Outsiders {
+			d.countHeld(&g.Outsiders[i], at, ms/int64(len(g.Outsiders)))
 		}
 	}
 	for _, w := range m.Waiters {

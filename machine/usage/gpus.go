@@ -28,7 +28,7 @@ type gpuWatch struct {
 type gpuPast struct {
 	seen   time.Time
 	bursts int
-	// active is when a kernel ran last, or when that was last unknown.
+	// active is when a kernel ran last that was no outsider's, or when that was last unknown.
 	active time.Time
 	// unattributed is the same, without the kernels of which the driver has named the process.
 	unattributed time.Time
@@ -38,13 +38,13 @@ type gpuPast struct {
 	missed bool
 }
 
-// note takes a reading. It may be the same as the last.
-func (w *gpuWatch) note(gpus []gpu.GPU, now time.Time) {
+// note takes a reading, and its parts without outsiders. It may be the same as the last.
+func (w *gpuWatch) note(gpus, parts []gpu.GPU, now time.Time) {
 	maps.DeleteFunc(w.gpus, func(_ string, past *gpuPast) bool { return now.Sub(past.seen) > maxAbsence })
 	for uuid, past := range w.gpus {
 		past.missed = past.missed || !slices.ContainsFunc(gpus, func(g gpu.GPU) bool { return g.UUID == uuid })
 	}
-	for _, g := range gpus {
+	for i, g := range gpus {
 		past := w.gpus[g.UUID]
 		if past == nil {
 			past = &gpuPast{missed: true, bursts: g.Bursts}
@@ -53,7 +53,11 @@ func (w *gpuWatch) note(gpus []gpu.GPU, now time.Time) {
 		if onlyDesktopDraws(&g) {
 			g.Utilization, past.bursts = 0, g.Bursts
 		}
-		if g.Utilization != 0 || g.Bursts != past.bursts || past.missed {
+		hasWorked := g.Utilization != 0 || g.Bursts != past.bursts
+		if part := &parts[i]; len(part.Processes) < len(g.Processes) && part.ByProcess {
+			hasWorked = part.Utilization != 0 && !onlyDesktopDraws(part)
+		}
+		if hasWorked || past.missed {
 			if past.active = now; !g.ByProcess || past.missed {
 				past.unattributed = now
 			}

@@ -29,11 +29,16 @@ type GPU struct {
 	// neither held nor free.
 	Free    bool
 	Reading *gpu.GPU // nil if the driver does not show it
+	// Outsiders has the GPU once for each User whose processes use it without a grant.
+	Outsiders []GPU
 
+	part *gpu.GPU      // the part of Reading that is of Container, or of an outsider
 	open bool          // it is shared, and may take more shares
 	id   string        // of Container, if it is the cluster's
 	runs bool          // that container runs
 	idle time.Duration // and has done no work for so long
+	// isOnlyOutsiders says that nobody holds it, and that Outsiders has all whose hours count.
+	isOnlyOutsiders bool
 }
 
 // Waiter is a container in the queue. It is counted by the host that has it meanwhile.
@@ -65,6 +70,14 @@ func join(l *ledger.Ledger, node string, state gpu.State) (m Moment) {
 		if p.Waits() {
 			m.Waiters = append(m.Waiters, Waiter{user, awaited(&p.Request, h.GPUs)})
 		}
+	}
+
+	for i, g := range h.GPUs {
+		device := &m.GPUs[i]
+		device.separateOutsiders(l, g.Unavailable.Fault == sched.GPUBusy)
+		// The GPU stays busy for a while after such a process has ended.
+		isByProcess := g.Unavailable == sched.BusyWithProcess(g.Unavailable.By) && device.Reading != nil
+		device.isOnlyOutsiders = device.User == Outside && device.Container == "" && (isByProcess || len(device.Outsiders) > 0)
 	}
 	return m
 }
@@ -112,9 +125,9 @@ func awaited(r *sched.Request, gpus []sched.GPU) string {
 // modelName leaves out the vendor, which only newer drivers name.
 func modelName(model string) string { return strings.TrimPrefix(model, "NVIDIA ") }
 
-// Utilization returns in how many percent of the latest sample a kernel ran, for a share one of its own, if that is known.
+// Utilization returns in how many percent of the latest sample a kernel ran, for a holder one of its own, if that is known.
 func (g *GPU) Utilization() (percent int, known bool) {
-	return utilization(g.id, !g.Share.IsZero(), g.Reading)
+	return utilization(g.id, !g.Share.IsZero(), cmp.Or(g.part, g.Reading))
 }
 
 func utilization(container string, shares bool, reading *gpu.GPU) (percent int, known bool) {

@@ -111,7 +111,7 @@ func (w *watch) Watch(ctx context.Context) {
 		w.mu.Lock()
 		w.gpuWatch.sample(gpus)
 		w.look(placed, gpus, w.restingAge())
-		w.sampleWork(gpus)
+		w.sampleWork(w.holdersParts(gpus))
 		w.mu.Unlock()
 	}
 }
@@ -139,14 +139,15 @@ func (w *watch) look(placed []*ledger.Placement, gpus []gpu.GPU, maxAge time.Dur
 	now := time.Now()
 	blind := now.Sub(w.looked) > maxBlind
 	w.looked = now
-	w.gpuWatch.note(gpus, now)
 	w.follow(placed)
+	parts := w.holdersParts(gpus)
+	w.gpuWatch.note(gpus, parts, now)
 	for id, h := range w.holders {
 		if blind || h.shares && hasWorked(id, gpus) {
 			h.touched = now
 		}
 		if h.run != nil && h.peak != nil {
-			h.peak.GPUMemory = max(h.peak.GPUMemory, sumGPUMemory(id, h.tenure, gpus))
+			h.peak.GPUMemory = max(h.peak.GPUMemory, sumGPUMemory(id, h.tenure, parts))
 		}
 		if h.run != nil && now.Sub(h.cpu.read) > maxAge {
 			w.readRun(h, now)

@@ -29,7 +29,7 @@ func TestIdleIsSinceWhenNothingRan(t *testing.T) {
 		{72, []gpu.GPU{{UUID: "b", Bursts: 1}, {UUID: "m"}}, "- 70"},
 		{74, []gpu.GPU{{UUID: "b", Bursts: 1}, {UUID: "m"}}, "74 70"},
 	} {
-		w.note(step.gpus, start.Add(step.at*time.Second))
+		w.note(step.gpus, step.gpus, start.Add(step.at*time.Second))
 		var idle []string
 		for _, g := range step.gpus {
 			said := "-"
@@ -137,7 +137,8 @@ func TestADesktopsDrawingIsNoWork(t *testing.T) {
 		w, now := newWatch("", nil, nil, nil).gpuWatch, time.Now()
 		for bursts := range 3 {
 			now = now.Add(lookEvery)
-			w.note([]gpu.GPU{{UUID: "a", Utilization: 9, Bursts: bursts, ByProcess: c.byProcess, Processes: c.processes}}, now)
+			gpus := []gpu.GPU{{UUID: "a", Utilization: 9, Bursts: bursts, ByProcess: c.byProcess, Processes: c.processes}}
+			w.note(gpus, gpus, now)
 		}
 		if works := w.lastActive(&holder{tenure: tenure{gpus: []string{"a"}}}, now).Equal(now); works != c.works {
 			t.Errorf("%s: works is %t", c.name, works)

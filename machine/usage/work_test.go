@@ -173,7 +173,8 @@ func TestTheLastHolderOfAGPUDoesNotCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &loader{threads: 1, runs: 1}
 		w := startMember(l, tenure{gpus: []string{"a", "b"}})
-		w.gpuWatch.note([]gpu.GPU{workingGPU(100)}, time.Now())
+		busy := []gpu.GPU{workingGPU(100)}
+		w.gpuWatch.note(busy, busy, time.Now())
 		w.holders["fit"].peak.work.noteStart([]string{"a", "b"}, &w.gpuWatch)
 		used := workingGPU(100)
 		used.UUID = "b"
