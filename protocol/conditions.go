@@ -25,6 +25,7 @@ const (
 	ConditionBlocked     ConditionCode = "blocked"      // it is queued, and waiting does not help
 	ConditionAwaitsData  ConditionCode = "awaits-data"  // it is queued, and no suitable host has its dataset or large image
 	ConditionDataRemoved ConditionCode = "data-removed" // it cannot start, because its dataset has been removed
+	ConditionGPUTaken    ConditionCode = "gpu-taken"    // a program uses its GPU without a grant
 	ConditionOverShare   ConditionCode = "over-share"
 
 	// These say how its last run has ended.

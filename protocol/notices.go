@@ -34,6 +34,8 @@ const (
 	NoticeAboveShare  NoticeEvent = "above-share"   // it uses more GPU memory than its share
 	NoticeOutgrown    NoticeEvent = "outgrew-share" // it was stopped for that
 	NoticeGPUUnused   NoticeEvent = "gpu-unused"    // a member computes, and has never used one of its GPUs
+	NoticeGPUTaken    NoticeEvent = "gpu-taken"     // a program uses a container's GPU without a grant; administrators get it too
+	NoticeInTheWay    NoticeEvent = "in-the-way"    // it cannot be preempted, and keeps a queued container waiting
 	NoticeBackup      NoticeEvent = "backup-fails"
 	NoticeEmptied     NoticeEvent = "volume-emptied" // a volume with a backup has become empty
 	NoticePoints      NoticeEvent = "points-lost"    // restore points are damaged, or have left with their host
@@ -45,7 +47,7 @@ const (
 	NoticeUnprotected NoticeEvent = "unprotected"     // it runs, and would not fail over
 	NoticeNoFailover  NoticeEvent = "not-failed-over" // its machine has been silent for the delay
 	NoticeRemoved     NoticeEvent = "removed"         // something has gone without its owner's command
-	NoticeChanged     NoticeEvent = "changed"         // another user has changed an owner, a role, a backup, or who can start or read something
+	NoticeChanged     NoticeEvent = "changed"         // another user has stopped a container, or changed an owner, a role, a backup, or who can start or read something
 	NoticeDiskFull    NoticeEvent = "disk-full"       // the user is among the largest owners of a full disk
 	NoticeExpiring    NoticeEvent = "login-expires"   // a login or a login file ends soon
 	NoticeHostDown    NoticeEvent = "host-down"

@@ -71,6 +71,8 @@ const (
 	ChangeStillShared Change = "still-shared" // after an upgrade
 	ChangeKilled      Change = "killed"       // by its host; Detail says why
 	ChangeGPUUnused   Change = "gpu-unused"   // only in a notice; Detail is the job
+	ChangeGPUTaken    Change = "gpu-taken"    // only in a notice; Detail is a process or container of User
+	ChangeInTheWay    Change = "in-the-way"   // only in a notice; Detail is the reason for which it might be preempted
 )
 
 // The kinds that only plans have.

@@ -27,6 +27,8 @@ func (a *Containers) stop(w http.ResponseWriter, c *fleet.Call) error {
 	if !local.AsksToEnd(c.Request) {
 		return a.holder(w, c)
 	}
+	defer a.prepareNotice(c)()
+
 	t := c.Container.Target
 	if p := t.Placement; p != nil && p.AutoRemove {
 		return a.WhileAnnounced(c, ledger.KindContainer, p.ID, func() error { return a.stopTarget(w, c, t) })

@@ -6,6 +6,7 @@ import (
 
 	"ddocker/api/fleet"
 	"ddocker/api/local"
+	"ddocker/api/plans"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
@@ -31,6 +32,27 @@ func (a *Containers) planStop(c *fleet.Call) (plan protocol.Plan, err error) {
 		plan.Add(a.describeStop(c.Context(), r)...)
 	}
 	return plan, nil
+}
+
+// prepareNotice returns the function that tells an owner of another user's stop, if that has succeeded. It comes after the stop,
+// because a stop needs no leader.
+func (a *Containers) prepareNotice(c *fleet.Call) (tell func()) {
+	var impacts []ledger.Impact
+	if owner := c.Container.Owner(); owner != "" && owner != c.Caller.Name {
+		plan, _ := a.planStop(c) // it never fails
+		impacts = plans.Impacts(c.Caller.Name, plan.Effects...)
+	}
+
+	return func() {
+		if len(impacts) == 0 || c.Audit.Status() != http.StatusNoContent {
+			return
+		}
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context()), leaveTimeout)
+		defer cancel()
+		if _, err := a.Decide(ctx, ledger.Command{Notify: &ledger.Notify{}, Impacts: impacts}); err != nil {
+			a.Log.Warn("could not tell an owner of a stop", "container", c.Container.Name, "err", err)
+		}
+	}
 }
 
 func (a *Containers) describeStop(ctx context.Context, r ledger.Record) []protocol.Effect {

@@ -105,6 +105,13 @@ func (s *witness) Conclude(status int, made, failure string) {
 	s.words.Write(wire.Raw(map[string]string{"name": made, "message": failure}))
 }
 
+// Status returns the status of the answer, or 0 before there is one.
+func (s *witness) Status() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.entry.Status
+}
+
 // writeRunning writes an entry for a request that is still running. So the log has it even if this
 // agent dies before the end.
 func (s *witness) writeRunning() {

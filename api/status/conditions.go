@@ -39,6 +39,7 @@ var rules = []rule{
 	{check: checkRemount, explain: (*explainer).remount},
 	{check: checkVolumes, explain: (*explainer).volumes},
 	{check: checkOldVolume, explain: (*explainer).oldVolume},
+	{check: checkGPUTaken, explain: (*explainer).gpuTaken},
 	{check: checkForbidden, explain: (*explainer).forbidden},
 	{check: checkBackup, explain: (*explainer).backup},
 }

@@ -136,6 +136,7 @@ type Command struct {
 
 	ReportKill       *ReportKill       `json:"reportKill,omitempty"`
 	ReportUnused     *ReportUnused     `json:"reportUnused,omitempty"`
+	Notify           *Notify           `json:"notify,omitempty"`
 	Miss             *Miss             `json:"miss,omitempty"`
 	Adopt            *Adopt            `json:"adopt,omitempty"`
 	SettleLostImages *SettleLostImages `json:"settleLostImages,omitempty"`

@@ -85,6 +85,7 @@ var rights = []struct {
 	{"a removal is announced", Command{Announce: &Announce{}}, true, true},
 	{"a container of a is above its share", Command{Outgrow: &Outgrow{Node: "a"}}, true, false},
 	{"a has a member with an unused GPU", Command{ReportUnused: &ReportUnused{Node: "a"}}, true, false},
+	{"an owner is notified", Command{Notify: &Notify{}}, true, true},
 	{"a has killed a container", Command{ReportKill: &ReportKill{Node: "a"}}, true, false},
 	{"a has given a restart policy back", Command{Policy: &Policy{Node: "a"}}, true, false},
 	{"a has a stray", Command{Enlist: &Enlist{Node: "a"}}, true, false},

@@ -12,6 +12,8 @@ const (
 	maxImpactThings = 5
 	// impactGap is the longest pause between commands whose impacts become one, such as the steps of a prune.
 	impactGap = time.Minute
+	// remindAfter is how long a host waits until it reports the same about a container again.
+	remindAfter = 24 * time.Hour
 )
 
 // Impact is a part of another user's plan that a user gets a notice of. It is in the same entry as its command, so no
@@ -78,6 +80,35 @@ func (l *Ledger) addImpacts(added []Impact) {
 	}
 
 	l.impacts = boundFairly(list, func(i *Impact) string { return i.To })
+}
+
+// Notify has no effect but the [Command.Impacts] beside it. It is for what happens without a command in the log.
+type Notify struct{}
+
+func (*Ledger) notify(*Notify) Result { return Result{} }
+
+// DraftReport returns the impact with which a container's host tells its owner of something that lasts. It returns none if
+// the owner has had such a report about this run within a day.
+func (l *Ledger) DraftReport(p *Placement, change protocol.Change, user, detail string, now time.Time) []Impact {
+	thing := ImpactedThing{protocol.ItemContainer, p.Name}
+	draft := Impact{To: p.Owner, By: l.NodeName(p.Node), Change: change, User: user, Detail: detail, Things: []ImpactedThing{thing}}
+
+	for _, old := range l.impacts {
+		isAlike := old.To == draft.To && old.By == draft.By && old.Change == change && old.User == user
+		mayNameIt := old.More > 0 || slices.Contains(old.Things, thing)
+		if isAlike && mayNameIt && !old.At.Before(p.HeldSince()) && now.Sub(old.At) < remindAfter {
+			return nil
+		}
+	}
+	return []Impact{draft}
+}
+
+// StillHolds reports whether a container that an impact names has held its resources ever since.
+func (l *Ledger) StillHolds(impact *Impact) bool {
+	return slices.ContainsFunc(impact.Things, func(thing ImpactedThing) bool {
+		p := l.placementNamed(thing.Name)
+		return p.State() == StateHolding && !p.HeldSince().After(impact.At)
+	})
 }
 
 // ReportKill tells an owner that a node has killed a run which it would not have started. Only that node sends it.

@@ -36,6 +36,7 @@ var verbs = []verbRow{
 	verb[Outgrow]{apply: (*Ledger).outgrow, from: itsNode[Outgrow], needsID: true},
 	verb[ReportKill]{apply: (*Ledger).reportKill, from: itsNode[ReportKill], needsID: true},
 	verb[ReportUnused]{apply: (*Ledger).reportUnused, from: itsNode[ReportUnused]},
+	verb[Notify]{apply: (*Ledger).notify, from: anyNode[Notify]},
 	verb[Policy]{apply: (*Ledger).setPolicy, from: itsNode[Policy], needsID: true},
 	verb[Dispatch]{apply: (*Ledger).dispatch, from: anyNode[Dispatch], needsID: true},
 	verb[Begin]{apply: (*Ledger).begin, from: itsNode[Begin], needsID: true},

@@ -327,11 +327,13 @@ func (n *Inventory) Unusable(uuids []string) ledger.Sentence {
 // cluster, until ctx ends.
 func (n *Inventory) Run(ctx context.Context) {
 	var unused map[string]bool
+	var intrusions map[intrusion]time.Time
 	for {
 		n.watchSpecification()
 		n.tryGPUs()
 		n.Report(ctx)
 		unused = n.reportUnused(unused)
+		intrusions = n.reportIntruders(intrusions)
 		if n.plugs() {
 			n.Kick()
 		}

@@ -209,3 +209,13 @@ func TakeRefs[T any](list *[]T) (part []T) {
 	part, *list = (*list)[:at], (*list)[at:]
 	return part
 }
+
+// Notify gives users the notices of [ledger.Ledger.DraftReport]. After a failure, the caller's next look drafts them again.
+func (n *Host) Notify(impacts []ledger.Impact) {
+	if len(impacts) == 0 {
+		return
+	}
+	if _, err := n.Record(ledger.Command{Notify: &ledger.Notify{}, Impacts: impacts}); err != nil {
+		n.Log.Debug("owners not notified yet", "err", err)
+	}
+}

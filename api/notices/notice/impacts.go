@@ -13,9 +13,13 @@ import (
 // listImpacts tells users what the commands of others have done to their things, and what hosts have reported about them.
 func listImpacts(l *ledger.Ledger, r Reader) (list []Notice) {
 	for _, impact := range l.Impacts() {
-		if !r.Gets(impact.To) || len(impact.Things) == 0 {
+		isForAdmins := impact.Change == protocol.ChangeGPUTaken
+		gets := r.Gets(impact.To) || isForAdmins && r.Gets("")
+		isOver := impact.Change == protocol.ChangeInTheWay && !l.StillHolds(&impact)
+		if !gets || isOver || len(impact.Things) == 0 {
 			continue
 		}
+
 		n := Notice{Event: protocol.NoticeChanged, At: impact.At, User: impact.To, Text: tellImpact(&impact)}
 		switch impact.Change {
 		case protocol.ChangeRemoved:
@@ -24,6 +28,10 @@ func listImpacts(l *ledger.Ledger, r Reader) (list []Notice) {
 			n.Event = protocol.NoticeFailed
 		case protocol.ChangeGPUUnused:
 			n.Event, n.Container, n.Job = protocol.NoticeGPUUnused, impact.Things[0].Name, impact.Detail
+		case protocol.ChangeGPUTaken:
+			n.Event, n.Container, n.Host, n.Text = protocol.NoticeGPUTaken, impact.Things[0].Name, impact.By, tellGPUTaken(&impact, r)
+		case protocol.ChangeInTheWay:
+			n.Event, n.Container, n.Text = protocol.NoticeInTheWay, impact.Things[0].Name, tellInTheWay(&impact)
 		}
 		n.Topic = fmt.Sprintf("%s/%s/%d/%s", n.Event, impact.Change, impact.Index, impact.To)
 		list = append(list, n)
@@ -41,6 +49,8 @@ func tellImpact(impact *ledger.Impact) Text {
 		return say("%s has given your %s to %s", by, things, impact.User)
 	case protocol.ChangeRole:
 		return say("%s has changed your role to %s", by, impact.Detail)
+	case protocol.ChangeStopped:
+		return say("%s has stopped your %s", by, things)
 	case protocol.ChangeDequeued:
 		return say("%s has taken your %s out of the queue", by, things)
 	case protocol.ChangeNoBackups:
@@ -69,6 +79,32 @@ func tellImpact(impact *ledger.Impact) Text {
 	}
 }
 
+// tellGPUTaken is the same for the owner and for administrators.
+func tellGPUTaken(impact *ledger.Impact, r Reader) Text {
+	who := say("another user's program")
+	switch {
+	case !r.Sees(impact.User):
+	case impact.User == "":
+		who = say("%s", impact.Detail)
+	default:
+		who = say("%s of account %s", impact.Detail, impact.User)
+	}
+
+	return say("on host %s, %s has used a GPU without asking ddocker. That GPU belongs to %s of %s, which may slow down or run out of GPU memory. See %s",
+		impact.By, who, sayThingsWith(impact, ""), cmp.Or(impact.To, "the lab"), advice.Command("ddocker nvidia-smi"))
+}
+
+func tellInTheWay(impact *ledger.Impact) Text {
+	state := say("is stopped, but still has its resources")
+	step := say("copy its files and remove it")
+	if reason := ledger.Reason(impact.Detail); reason != ledger.ReasonStopped {
+		state, step = sayReason(reason), say("save your work and end it")
+	}
+
+	return say("your %s has kept a queued container waiting: it %s, and cannot be preempted. If you are done with it, %s. See %s",
+		sayThingsWith(impact, ""), state, step, advice.Command("ddocker queue"))
+}
+
 // tellStillShared names what an upgrade has left readable, with the command that closes each thing.
 func tellStillShared(impact *ledger.Impact) Text {
 	text := say("datasets and images are now private until their owner shares them. All users can still read your %s. To end that:", sayThings(impact))
@@ -85,15 +121,18 @@ func tellStillShared(impact *ledger.Impact) Text {
 }
 
 // sayThings returns "container nb (mounts dataset scans@1), container fit and 3 more".
-func sayThings(impact *ledger.Impact) Text {
+func sayThings(impact *ledger.Impact) Text { return sayThingsWith(impact, impact.Detail) }
+
+// sayThingsWith is sayThings with another detail, which may be empty.
+func sayThingsWith(impact *ledger.Impact, detail string) Text {
 	var names []string
 	for _, thing := range impact.Things {
 		names = append(names, string(thing.Kind)+" "+thing.Name)
 	}
 
 	text := say("%s", names[0])
-	if impact.Detail != "" {
-		text = text.then(" (%s)", impact.Detail)
+	if detail != "" {
+		text = text.then(" (%s)", detail)
 	}
 	if len(names) > 1 {
 		text = text.then(", %s", strings.Join(names[1:], ", "))
