@@ -155,7 +155,7 @@ func TestTheOwnerOfAnUnpreemptableContainerHearsOfAWait(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			apitest.InWorld(t, 2, func(w *apitest.World) {
-				s, err := settings.Parse("info.json", []byte(`{"image_replicas":1,"limits":{"*":{` + c.limit + `}}}`))
+				s, err := settings.Parse("info.json", []byte(`{"image_replicas":1,"limits":{"*":{`+c.limit+`}}}`))
 				if err != nil {
 					t.Fatal(err)
 				}

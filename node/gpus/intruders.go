@@ -24,11 +24,13 @@ func (n *Inventory) reportIntruders(before map[intrusion]time.Time) map[intrusio
 	var impacts []ledger.Impact
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, g := range state.GPUs {
-			holds := func(p *ledger.Placement) bool { return p != nil && p.IsMade() && slices.Contains(p.Grant.GPUs, g.UUID) }
+			holds := func(p *ledger.Placement) bool { return p.IsMade() && slices.Contains(p.Grant.GPUs, g.UUID) }
 			isDrafted := map[string]bool{} // by account
 
 			for _, process := range g.Processes {
-				if process.Bystander() || holds(l.PlacementOf(process.Container)) {
+				// The processes of a container that has just given the GPU back may take long to end.
+				own := l.PlacementOf(process.Container)
+				if process.Bystander() || own != nil && slices.Contains(own.Place().GPUs, g.UUID) {
 					continue
 				}
 				key := intrusion{g.UUID, process.PID}
@@ -58,11 +60,10 @@ func describeIntruder(l *ledger.Ledger, node string, p *gpu.Process) (account, w
 		return own.Owner, "container " + own.Name
 	}
 
-	name := ledger.Short(p.Container)
 	if n := l.Node(node); n != nil {
 		if at := slices.IndexFunc(n.Observed.Containers, func(c ledger.UnmanagedContainer) bool { return c.ID == p.Container }); at >= 0 {
-			name = n.Observed.Containers[at].Name
+			return l.UnmanagedOwners()[p.Container], "container " + n.Observed.Containers[at].Name + " (not managed by ddocker)"
 		}
 	}
-	return l.UnmanagedOwners()[p.Container], "container " + name + " of the host's own Docker"
+	return "", "the unknown container " + ledger.Short(p.Container)
 }

@@ -90,7 +90,7 @@ func tellGPUTaken(impact *ledger.Impact, r Reader) Text {
 		who = say("%s of account %s", impact.Detail, impact.User)
 	}
 
-	return say("on host %s, %s has used a GPU without asking ddocker. That GPU belongs to %s of %s, which may slow down or run out of GPU memory. See %s",
+	return say("on host %s, %s has used a GPU that it was not granted. That GPU belongs to %s of %s, which may slow down or run out of GPU memory. See %s",
 		impact.By, who, sayThingsWith(impact, ""), cmp.Or(impact.To, "the lab"), advice.Command("ddocker nvidia-smi"))
 }
 
