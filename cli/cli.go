@@ -94,7 +94,9 @@ func NewRoot(a *command.App) *cobra.Command {
 	addGroup(root, imageTitle, image.NewImages(a), image.NewRmi(a), container.NewCommit(a), image.NewTag(a))
 	addGroup(root, storageTitle, dataset.NewCommand(a))
 	addGroup(root, clientTitle, login.NewContext(a), completion.NewCommand(), skill.NewCommand(a), newMan(a), login.NewTunnel(a))
-	addGroup(root, adminTitle, cluster.NewDoctor(a), cluster.NewConfig(a), user.NewCommand(a, cluster.NewUserLimit(a)), user.NewChown(a), cluster.NewAudit(a),
+	users := user.NewCommand(a)
+	users.AddCommand(cluster.NewUserLimit(a)) // limits are settings
+	addGroup(root, adminTitle, cluster.NewDoctor(a), cluster.NewConfig(a), users, user.NewChown(a), cluster.NewAudit(a),
 		node.NewCommand(a), node.NewLeave(a), node.NewToken(a), cluster.NewCA(a), cluster.NewRaft(a))
 	addGroup(root, adminTitle, a.Extra...)
 	if a.ClientOnly {

@@ -29,8 +29,8 @@ import (
 // unfitForFile matches the characters of a user's name that a shell or a laptop's file system would mind.
 var unfitForFile = regexp.MustCompile(`[^\pL\pM\pN_.@+-]`)
 
-// NewCommand returns the command "ddocker user". Its subcommand limit belongs with the settings.
-func NewCommand(a *command.App, limit *cobra.Command) *cobra.Command {
+// NewCommand returns the command "ddocker user".
+func NewCommand(a *command.App) *cobra.Command {
 	role, out, life := "user", "", 365*24*time.Hour
 	add := &cobra.Command{
 		Use:   "add [OPTIONS] NAME",
@@ -46,7 +46,7 @@ func NewCommand(a *command.App, limit *cobra.Command) *cobra.Command {
 	add.Flags().StringVar(&role, "role", role, "\"user\", or \"admin\", who can change everyone's objects")
 	add.Flags().StringVarP(&out, "output", "o", "", "File to write, \"-\" for standard output (default NAME.ddocker.tar on a terminal, else \"-\")")
 	add.Flags().DurationVar(&life, "life", life, "How long the certificate is valid, such as 30d or 2y")
-	return syntax.NewGroup("user", "Manage the users of the cluster", add, newUserList(a), newUserInspect(a), newUserRemove(a), newUserRole(a), limit, newUserKeys(a))
+	return syntax.NewGroup("user", "Manage the users of the cluster", add, newUserList(a), newUserInspect(a), newUserRemove(a), newUserRole(a), newUserKeys(a))
 }
 
 func newUserRole(a *command.App) *cobra.Command {
