@@ -24,7 +24,7 @@ var checks = []check{
 	{"failover", nil, unprotectedContainers},
 	{"driver", driverFaults, nil},
 	{"driver-updates", driverUpdates, nil},
-	{"cards", gpuFaults, nil},
+	{"cards", gpuFaultsAndDrains, nil},
 	{"toolkit", toolkitOrSnapFaults, nil},
 	{"runc", runcFaults, nil},
 	{"card-access", lostAccess, nil},

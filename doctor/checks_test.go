@@ -111,6 +111,19 @@ func TestOneHost(t *testing.T) {
 	}
 }
 
+func TestTheFaultOfADrainedGPUIsOnlyANote(t *testing.T) {
+	f := &Facts{Name: "h1", DrainedGPUs: []ledger.DrainedGPU{{UUID: "GPU-a", Index: "0", By: "ann", Reason: "fan"}}}
+	f.GPUs = gpu.State{Known: true, GPUs: []gpu.GPU{
+		{UUID: "GPU-a", Index: "0", Unavailable: "Xid 48", Fault: gpu.FaultNeedsReboot},
+		{UUID: "GPU-b", Index: "1", Unavailable: "Xid 48", Fault: gpu.FaultNeedsReboot},
+	}}
+
+	complaints, notes := SplitNotes(JudgeHost(f))
+	if len(complaints) != 1 || !strings.HasPrefix(complaints[0].Problem, "GPU 1 ") || len(notes) != 2 || notes[1].Problem != "GPU 0 is drained by ann (fan)" {
+		t.Errorf("the complaints are %+v, and the notes %+v", complaints, notes)
+	}
+}
+
 func TestTheAdviceForAnUnavailableGPUOpensIt(t *testing.T) {
 	const reset = `; or drain the host, run "nvidia-smi --gpu-reset -i 1" and activate the host`
 	for want, g := range map[string]gpu.GPU{

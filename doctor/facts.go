@@ -56,7 +56,8 @@ type Facts struct {
 	Kills        []Kill
 
 	GPUs         gpu.State
-	Registered   []sched.GPU // the GPUs that the ledger has for this host
+	Registered   []sched.GPU         // the GPUs that the ledger has for this host
+	DrainedGPUs  []ledger.DrainedGPU // with their present indexes
 	Bus          []BusGPU
 	Leaks        []Leak
 	Unsupported  string               // "WSL" or "Jetson", if the machine is one

@@ -72,7 +72,8 @@ func gpuFaults(f *Facts) (found []complaint) {
 			if g.Fault == gpu.FaultNeedsReset && g.Record != "" {
 				remedy += `; the agent cannot detect that reset, so afterwards run "` + advice.Shell("rm", g.Record) + `"`
 			}
-			found = append(found, one("GPU "+whole+" is unavailable: "+g.Unavailable, "reboot", remedy)...)
+			// Whoever has drained it knows of the fault, and may wait weeks for a new card.
+			found = append(found, complaint{Problem: "GPU " + whole + " is unavailable: " + g.Unavailable, Command: "reboot", Advice: remedy, Note: f.isDrained(&g)})
 		}
 	}
 	found = slices.Compact(found) // the MIG devices of one GPU

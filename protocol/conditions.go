@@ -27,6 +27,7 @@ const (
 	ConditionDataRemoved ConditionCode = "data-removed" // it cannot start, because its dataset has been removed
 	ConditionGPUTaken    ConditionCode = "gpu-taken"    // a program uses its GPU without a grant
 	ConditionOverShare   ConditionCode = "over-share"
+	ConditionGPUDrained  ConditionCode = "gpu-drained" // it holds a GPU that is out of service
 
 	// These say how its last run has ended.
 	ConditionOutgrown     ConditionCode = "outgrown"

@@ -5,6 +5,36 @@ import (
 	"time"
 )
 
+// The queries of [PathNodeDrain] and [PathNodeActivate].
+const (
+	// QueryGPU is the index or UUID of a GPU that is meant instead of the host. It may be repeated.
+	QueryGPU = "gpu"
+	// QueryReason is what users read about a drain, also in a POST to [PathEvacuation]. Without it, a drain keeps its reason.
+	QueryReason = "reason"
+)
+
+// MaxDrainReason bounds the reason for a drain, in characters.
+const MaxDrainReason = 200
+
+// DrainedGPU is a GPU or a MIG device that an administrator has taken out of service.
+type DrainedGPU struct {
+	UUID  string
+	Index string `json:",omitempty"` // empty if its host does not offer it
+	// By, Reason and Since are missing in the answer of [PathNodeActivate].
+	By, Reason string    `json:",omitempty"`
+	Since      time.Time `json:",omitzero"`
+	// Holders are the containers that still have it, by name. A [Node] does not list them.
+	Holders []Belonging `json:",omitempty"`
+}
+
+// NameGPU returns words such as "GPU 1", or the UUID of a GPU without an index.
+func NameGPU(index, uuid string) string {
+	if index == "" {
+		return uuid
+	}
+	return "GPU " + index
+}
+
 // PathEvacuation answers with the [Evacuation] of a host. A POST drains the host and gives the order, or repeats it. Its
 // query "by" is a time as in RFC 3339, or [Never], and "typed" is as in [DrainOrder]. A DELETE ends the order, and leaves
 // the host drained. With the query "archived", the order takes archived members along.

@@ -79,6 +79,7 @@ var all = []any{
 	protocol.EvacuatedBackup{},
 	protocol.Evacuee{},
 	protocol.DrainedVote{},
+	protocol.DrainedGPU{},
 	protocol.Eviction{},
 	protocol.Explanation{},
 	protocol.FailedOver{},

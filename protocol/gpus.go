@@ -9,6 +9,7 @@ const (
 	GPUBusy    = "busy"    // used by a process or container that it was not granted to
 	GPUUnknown = "unknown" // cannot be determined, or the GPU is not offered to the cluster
 	GPULost    = "lost"    // its host no longer shows it
+	GPUDrained = "drained" // an administrator has taken it out of service, and no container holds it
 )
 
 // GPU is one device in the answer of /ddocker/gpus. Values that could not be read are null.

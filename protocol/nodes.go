@@ -17,6 +17,9 @@ type Node struct {
 	Store              string // how images are read from its engine
 	Labels             map[string]string
 	Order              *DrainOrder `json:",omitempty"` // to move its containers
+	// DrainReason is what the administrator has said who drained the host. Reason includes it.
+	DrainReason string       `json:",omitempty"`
+	DrainedGPUs []DrainedGPU `json:",omitempty"`
 	// ClusterLevel is the same for all nodes. Below [Level], upgraded hosts wait for the others.
 	ClusterLevel int `json:",omitempty"`
 }

@@ -41,6 +41,7 @@ const (
 	NoticePoints      NoticeEvent = "points-lost"    // restore points are damaged, or have left with their host
 	NoticeBoth        NoticeEvent = "old-and-copy"   // a container is back whose copy was started
 	NoticeDrain       NoticeEvent = "drain"          // it runs on a drained host, and will be moved
+	NoticeGPUDrained  NoticeEvent = "gpu-drained"    // it holds a GPU that is out of service
 	NoticeMoved       NoticeEvent = "moved"
 	NoticeNotMoved    NoticeEvent = "not-moved"
 	NoticeFailedOver  NoticeEvent = "failed-over"

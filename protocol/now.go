@@ -59,6 +59,7 @@ type NowHost struct {
 	NamelessReason         string      `json:"-"` // Reason without who has unavailable GPUs
 	Note                   string      // why readings are missing, such as that it does not answer
 	Drained                bool        // also while it is unready or down
+	DrainReason            string      `json:",omitempty"` // as in [Node]
 	Order                  *DrainOrder `json:",omitempty"`
 	Role                   string      // leader, voter, nonvoter or reader
 	Cores                  int

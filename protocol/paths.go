@@ -4,10 +4,10 @@ import "strings"
 
 // The paths of the cluster's own routes, with their answers. {} stands for a name: see [FillPath].
 const (
-	PathNodes        = "/ddocker/nodes"    // a list of [Node]
-	PathNode         = "/ddocker/nodes/{}" // [NodeDetail]; a DELETE answers with a [Departure]
-	PathNodeDrain    = "/ddocker/nodes/{}/drain"
-	PathNodeActivate = "/ddocker/nodes/{}/activate"
+	PathNodes        = "/ddocker/nodes"             // a list of [Node]
+	PathNode         = "/ddocker/nodes/{}"          // [NodeDetail]; a DELETE answers with a [Departure]
+	PathNodeDrain    = "/ddocker/nodes/{}/drain"    // takes the query "reason"; with "gpu", it drains GPUs and answers with a list of [DrainedGPU]
+	PathNodeActivate = "/ddocker/nodes/{}/activate" // with the query "gpu", it activates GPUs and answers with a list of [DrainedGPU]
 	PathNodeLabels   = "/ddocker/nodes/{}/labels"
 	PathLeave        = "/ddocker/leave"          // [Departure]
 	PathSettings     = "/ddocker/settings"       // [Settings]

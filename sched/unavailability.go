@@ -13,10 +13,11 @@ const (
 	GPUUnknown                  // its state is not known
 	GPUWithheld                 // the driver or the engine cannot give it to containers
 	GPUBlocked                  // the ledger cannot grant it, as when it or a part of it is held or registered elsewhere
+	GPUDrained                  // an administrator has taken it out of service
 )
 
 // faultWords has the words with which the sentence of each fault begins.
-var faultWords = [...]string{GPUBusy: "busy: ", GPULost: "lost: ", GPUUnknown: "unknown: ", GPUWithheld: "withheld: ", GPUBlocked: ""}
+var faultWords = [...]string{GPUBusy: "busy: ", GPULost: "lost: ", GPUUnknown: "unknown: ", GPUWithheld: "withheld: ", GPUBlocked: "", GPUDrained: "drained "}
 
 // Somebody stands in a sentence for a user, container or program that the reader may not see.
 const Somebody = "somebody"
@@ -58,8 +59,13 @@ func BusyWithOveruse() Unavailability {
 // IsZero reports whether the GPU is open.
 func (c Unavailability) IsZero() bool { return c.Fault == GPUOpen }
 
+// IsLasting reports whether the GPU is faulty or drained, and so does not open when containers end.
+func (c Unavailability) IsLasting() bool {
+	return c.Fault == GPULost || c.Fault == GPUWithheld || c.Fault == GPUDrained
+}
+
 // State returns the kind as one word, such as "lost". It is empty if the GPU is open, or only blocked by the ledger.
-func (c Unavailability) State() string { return strings.TrimSuffix(faultWords[c.Fault], ": ") }
+func (c Unavailability) State() string { return strings.TrimRight(faultWords[c.Fault], ": ") }
 
 // Reason returns the reason without its kind, such as "the driver does not show it".
 func (c Unavailability) Reason() string { return c.Why + c.By + c.Where }

@@ -163,6 +163,7 @@ func (c *Checkup) gather(ctx context.Context, others []*doctor.Host, isRequested
 		if self := l.Node(c.gpus.Cfg.ID); self.DiskShortage() != "" {
 			f.FullDisk = *self.FullDisk
 		}
+		f.DrainedGPUs = l.Node(c.gpus.Cfg.ID).ListDrainedGPUs()
 	})
 	f.Registered, _ = c.gpus.Registered()
 	for _, g := range f.GPUs.GPUs {

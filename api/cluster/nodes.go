@@ -111,6 +111,7 @@ func (a *Cluster) nodeRow(l *ledger.Ledger, n *ledger.Node, roles map[string]str
 		Version: n.Version, Engine: n.Engine, Cores: h.Cores.Count(), FreeMilliCPU: h.FreeMilliCPU(),
 		Memory: h.Memory, FreeMemory: h.FreeMemory(), GPUs: []protocol.NodeGPU{}, Containers: h.Held.Containers, Reason: h.Unschedulable,
 		Store: n.Observed.Store, Labels: map[string]string{}, Order: status.DescribeOrder(n.Evacuation), Disk: a.describeDisk(n), ClusterLevel: l.Level(),
+		DrainReason: n.DrainReason,
 	}}
 	maps.Copy(r.Labels, n.Labels)
 	switch {
@@ -118,6 +119,9 @@ func (a *Cluster) nodeRow(l *ledger.Ledger, n *ledger.Node, roles map[string]str
 		r.State = "down"
 	case n.Observed.Unschedulable != "":
 		r.State, r.Reason = "unready", n.Observed.Unschedulable
+		if n.DrainReason != "" { // it may say why
+			r.Reason = joinReasons(r.Reason, h.Unschedulable)
+		}
 	case n.Drained != "":
 		r.State = "drained"
 	}
@@ -129,6 +133,7 @@ func (a *Cluster) nodeRow(l *ledger.Ledger, n *ledger.Node, roles map[string]str
 		r.Reason = joinReasons(r.Reason, unavailable.gpus+" "+unavailable.why.String())
 		r.nameless = joinReasons(r.nameless, unavailable.gpus+" "+unavailable.why.Nameless().String())
 	}
+	r.addDrainedGPUs(n)
 	for _, gpu := range h.GPUs {
 		r.Driver, r.CUDA = cmp.Or(r.Driver, gpu.Traits.Driver), cmp.Or(r.CUDA, gpu.Traits.CUDA)
 		one := protocol.NodeGPU{
@@ -242,22 +247,32 @@ func unmanagedRows(l *ledger.Ledger, n *ledger.Node) []protocol.PlacedContainer 
 	return rows
 }
 
-// drainNode keeps new containers away from a node. Its present ones keep running.
+// drainNode keeps new containers away from a node, or from some of its GPUs. Its present ones keep running.
 func (a *Cluster) drainNode(w http.ResponseWriter, c *fleet.Call) error {
-	return a.setDrained(w, c, false)
-}
-
-// activateNode reverses drainNode.
-func (a *Cluster) activateNode(w http.ResponseWriter, c *fleet.Call) error {
-	return a.setDrained(w, c, true)
-}
-
-func (a *Cluster) setDrained(w http.ResponseWriter, c *fleet.Call, open bool) error {
+	a.ReadSoon(c.Context())
 	n, err := a.FindNode(c)
 	if err != nil {
 		return err
 	}
-	return a.DecideAndAcknowledge(w, c, ledger.Command{Drain: &ledger.Drain{Node: n.Node, Open: open, By: a.Who(c).Name}})
+	if c.URL.Query().Has(protocol.QueryGPU) {
+		return a.drainGPUs(w, c, n)
+	}
+	return a.DecideAndAcknowledge(w, c, ledger.Command{Drain: &ledger.Drain{Node: n.Node, By: a.Who(c).Name, Reason: c.DrainReason()}})
+}
+
+// activateNode reverses drainNode.
+func (a *Cluster) activateNode(w http.ResponseWriter, c *fleet.Call) error {
+	a.ReadSoon(c.Context())
+	n, err := a.FindNode(c)
+	if err != nil {
+		return err
+	}
+	if c.URL.Query().Has(protocol.QueryGPU) {
+		return a.activateGPUs(w, c, n)
+	}
+
+	warnOfDrainedGPUs(w, n)
+	return a.DecideAndAcknowledge(w, c, ledger.Command{Drain: &ledger.Drain{Node: n.Node, Open: true, By: a.Who(c).Name}})
 }
 
 // maxLabels bounds the labels in one request, in bytes.

@@ -73,7 +73,7 @@ func (f hostFacts) show() protocol.NowHost {
 	r := &f.row
 	h := protocol.NowHost{
 		Name: r.Name, Address: r.Address, Version: r.Version, State: r.State, Reason: r.Reason, NamelessReason: r.nameless, Note: f.said.note,
-		Drained: f.node.Drained != "", Order: r.Order, Role: r.Role, Cores: r.Cores, FreeMilliCPU: r.FreeMilliCPU, Memory: r.Memory, FreeMemory: r.FreeMemory,
+		Drained: f.node.Drained != "", DrainReason: r.DrainReason, Order: r.Order, Role: r.Role, Cores: r.Cores, FreeMilliCPU: r.FreeMilliCPU, Memory: r.Memory, FreeMemory: r.FreeMemory,
 		Disk: r.Disk,
 	}
 	var holders map[string][]gpuHolder

@@ -180,6 +180,6 @@ func (a *Containers) moveToGPUs(ctx context.Context, placement string) (ledger.T
 // hasFaultyGPU reports whether one of the granted GPUs is unavailable, and not only because others use it.
 func hasFaultyGPU(h *sched.Host, g *sched.Grant) bool {
 	return h != nil && slices.ContainsFunc(h.GPUs, func(c sched.GPU) bool {
-		return slices.Contains(g.GPUs, c.UUID) && (c.Unavailable.Fault == sched.GPUWithheld || c.Unavailable.Fault == sched.GPULost)
+		return slices.Contains(g.GPUs, c.UUID) && c.Unavailable.IsLasting()
 	})
 }

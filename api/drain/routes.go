@@ -47,6 +47,10 @@ func (a *Drains) Routes() []fleet.Route {
 }
 
 func (a *Drains) order(w http.ResponseWriter, c *fleet.Call) error {
+	if c.URL.Query().Has(protocol.QueryGPU) { // ignoring it would stop the containers of all other GPUs
+		return wire.Invalid(`only a whole host is emptied: drain the GPU without a move, and run "ddocker move NAME" for its container`)
+	}
+
 	by := c.URL.Query().Get("by")
 	var deadline ledger.Deadline
 	if by != "" {
@@ -62,7 +66,8 @@ func (a *Drains) order(w http.ResponseWriter, c *fleet.Call) error {
 	}
 
 	archived := wire.ParseBool(c.URL.Query().Get("archived"))
-	if _, err := a.Decide(c.Context(), ledger.Command{Drain: &ledger.Drain{Node: n.Node, By: a.Who(c).Name, Move: &deadline, Archived: archived}}); err != nil {
+	drain := &ledger.Drain{Node: n.Node, By: a.Who(c).Name, Reason: c.DrainReason(), Move: &deadline, Archived: archived}
+	if _, err := a.Decide(c.Context(), ledger.Command{Drain: drain}); err != nil {
 		return err
 	}
 	return a.show(w, c)

@@ -13,6 +13,7 @@ import (
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
+	"ddocker/protocol"
 )
 
 // Resolve finds a container by its name, its ID or the prefix of one. Only the newest state of the
@@ -173,4 +174,13 @@ func (a *Fleet) FindNode(c *Call) (*ledger.Node, error) {
 		return nil, wire.Refusef(http.StatusNotFound, "No such node: %s: see \"ddocker nodes\"", c.Ref)
 	}
 	return n, nil
+}
+
+// DrainReason returns the reason that a request gives for a drain, or nil if the drain keeps its reason.
+func (c *Call) DrainReason() *string {
+	query := c.URL.Query()
+	if !query.Has(protocol.QueryReason) {
+		return nil
+	}
+	return new(strings.TrimSpace(query.Get(protocol.QueryReason)))
 }

@@ -59,7 +59,7 @@ func Loggable(query url.Values) string {
 	for _, key := range []string{
 		"container", "force", "fromImage", "fromSrc", "link", "name", "names", "noprune", "path", "platform", "repo", "signal", "t", "tag", "to", "uses", "v",
 		"life", "role", "filters", "host", "port", "user", "from", "kind", "rename", "private", "digest", "commit", "for", "every", "now", "copy", "by",
-		"older", "keep", "all-users",
+		"older", "keep", "all-users", protocol.QueryGPU, protocol.QueryReason,
 	} {
 		if query.Has(key) {
 			safe[key] = query[key]

@@ -87,7 +87,7 @@ func (a *GPUs) holding(r *sched.Request) (list []holder, shares int) {
 			known, fit, sharesHere := gpusOf(l, h.ID), 0, 0
 			var here []holder
 			for i := range h.GPUs {
-				if !Matches(r, &h.GPUs[i]) {
+				if !Matches(r, &h.GPUs[i]) || h.GPUs[i].Unavailable.Fault == sched.GPUDrained {
 					continue
 				}
 				fit++

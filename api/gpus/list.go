@@ -110,6 +110,9 @@ func (k *knownGPUs) missing(host string, state *gpu.State, device *knownGPU) gpu
 	if r.Shares = k.shares[device.UUID]; state.Known {
 		r.State, r.Reason = protocol.GPULost, cmp.Or(state.Reason, "host "+host+" no longer shows it")
 	}
+	if device.Unavailable.Fault == sched.GPUDrained {
+		r.Reason = device.Unavailable.String() + "; " + r.Reason
+	}
 	return r
 }
 
@@ -120,7 +123,9 @@ func (r *gpuRow) setState(unavailable sched.Unavailability) {
 
 // StateOf returns a GPU's state and reason, from why the ledger does not grant it and whether a container holds it.
 func StateOf(unavailable sched.Unavailability, held bool) (state, reason string) {
-	if reason = unavailable.Reason(); unavailable.Fault == sched.GPUWithheld { // no state says that
+	reason = unavailable.Reason()
+	// No state says that a GPU is withheld, and that of a drained GPU may be "held".
+	if unavailable.Fault == sched.GPUWithheld || unavailable.Fault == sched.GPUDrained {
 		reason = unavailable.String()
 	}
 	switch {
@@ -132,6 +137,8 @@ func StateOf(unavailable sched.Unavailability, held bool) (state, reason string)
 		return protocol.GPUHeld, reason
 	case unavailable.Fault == sched.GPUBusy:
 		return protocol.GPUBusy, reason
+	case unavailable.Fault == sched.GPUDrained:
+		return protocol.GPUDrained, reason
 	case !unavailable.IsZero():
 		return protocol.GPUUnknown, reason
 	}

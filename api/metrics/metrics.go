@@ -157,6 +157,7 @@ func (s *scrape) gpu(g *usage.GPU, meter *usage.Meter) {
 	add := s.adderFor(g)
 	add("held", "Whether a container holds the GPU.", truth(g.User != ""))
 	add("free", "Whether a new container could get the GPU.", truth(g.Free))
+	add("drained", "Whether an administrator has taken the GPU out of service.", truth(g.Drained))
 	r := g.Reading
 	if r == nil {
 		return

@@ -196,6 +196,24 @@ func TestHostsGetTheirLabelsAndDrainsByName(t *testing.T) {
 	}
 }
 
+func TestDrainedGPUsAndReasonsReturnAlsoToHostsThatJoinLater(t *testing.T) {
+	old := found(t, "old", "h1", "h2")
+	for _, node := range []string{"oldh1", "oldh2"} {
+		old.do(ledger.Command{Drain: &ledger.Drain{Node: node, By: "ann", Reason: new("fans")}},
+			ledger.Command{DrainGPUs: &ledger.DrainGPUs{Node: node, GPUs: []ledger.DrainedGPU{{UUID: "GPU-a", By: "ann", Reason: "hot"}}}})
+	}
+
+	c := found(t, "new", "h1")
+	c.wantWords(c.restore(old.save()), "these GPUs are drained, as in the snapshot: GPU-a of h1")
+	c.Ledger = c.save()
+	c.join("new", "h2")
+	for _, n := range c.Nodes() {
+		if n.DrainReason != "fans" || n.DrainedGPU("GPU-a").Unavailability().String() != "drained by ann (hot)" {
+			t.Errorf("%s has the reason %q, and the GPUs %v", n.Name, n.DrainReason, n.DrainedGPUs)
+		}
+	}
+}
+
 func TestTheMostUsersFitIntoCommands(t *testing.T) {
 	old := found(t, "old", "h1")
 	for i := range 1 << 14 {

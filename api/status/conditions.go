@@ -33,6 +33,7 @@ var rules = []rule{
 	{check: checkUnreachable, explain: (*explainer).unreachable},
 	{check: checkStartFailed, explain: (*explainer).startFailed, place: before},
 	{check: checkNoHost, explain: (*explainer).noHost},
+	{check: checkDrainedGPU, explain: (*explainer).drainedGPU},
 	{check: checkInputs, explain: (*explainer).inputs},
 	{check: checkRemovedData, explain: (*explainer).removedData},
 	{check: checkOld, explain: (*explainer).old},

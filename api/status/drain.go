@@ -21,3 +21,15 @@ func (v *Standings) evictionOf(p *ledger.Placement) *protocol.Eviction {
 	}
 	return &protocol.Eviction{Due: v.ledger.EvacuationOf(p).Due, Stays: h.Stays() && !p.IsMigrating()}
 }
+
+func checkDrainedGPU(s *Status, l *ledger.Ledger) protocol.Condition {
+	if s.Placement == nil || s.Phase == Lost || l.Node(s.Node).DrainUnder(&s.Placement.Grant) == nil {
+		return protocol.Condition{}
+	}
+	return protocol.Condition{Code: protocol.ConditionGPUDrained, Text: "its GPU is drained"}
+}
+
+func (e *explainer) drainedGPU(protocol.Condition) string {
+	n := e.ledger.Node(e.Node)
+	return n.DescribeDrain(n.DrainUnder(&e.Placement.Grant)) + ": the container holds it, but needs another GPU for its next start."
+}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
@@ -69,7 +70,7 @@ func (i *Impasse) write(l *ledger.Ledger) (reason, advice string) {
 	}
 	switch i.Kind {
 	case ledger.ImpasseDrained:
-		return "it needs host " + host + ", which is drained", i.advise("", "ddocker node activate "+host)
+		return i.writeDrain(l.Node(i.Node))
 	case ledger.ImpasseAntiAffinity:
 		reason, advice = i.blame("host "+i.Shortage.String()+" because of ", "ddocker move %s")
 		if p := i.Holders[0]; l.NodeCount() == 1 || p.StaysApart() || l.WhyTied(p) != "" { // a move may find no host
@@ -96,6 +97,20 @@ func (i *Impasse) write(l *ledger.Ledger) (reason, advice string) {
 		reason += " (" + i.Shortage.Nameless().String() + ")"
 	}
 	return reason, advice
+}
+
+func (i *Impasse) writeDrain(n *ledger.Node) (reason, advice string) {
+	command := "ddocker node activate " + n.Name
+	if d := i.GPU; d != nil {
+		reason = fmt.Sprintf("it needs %s of host %s, which is %s", protocol.NameGPU(n.IndexOf(d.UUID), d.UUID), n.Name, d.Unavailability())
+		return reason, i.advise("", command+" --gpu "+n.GPURef(d.UUID))
+	}
+
+	reason = "it needs host " + n.Name + ", which is drained"
+	if n.DrainReason != "" {
+		reason += " (" + n.DrainReason + ")"
+	}
+	return reason, i.advise("", command)
 }
 
 func (i *Impasse) writeVolume(l *ledger.Ledger, host string) (reason, advice string) {

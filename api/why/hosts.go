@@ -28,6 +28,7 @@ func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *l
 			whenEmpty, _ = l.CouldStand(h.ID, r)
 		}
 		unsuited, isUnsuited := h.Unsuited(&r.Request)
+		drained := l.Node(h.ID).DrainInWay(r.Request)
 		x, isOut := rulesOut(l.Node(h.ID))
 		mayQualify := !answers && x.Shortage().Kind == sched.Excluded // a silent host may meet the constraints when it answers again
 		switch {
@@ -40,6 +41,8 @@ func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *l
 		case isUnsuited:
 			one.Free, one.Lacks, one.Never = h.FreeFor(&r.Request), unsuited.Missing(), true
 			one.Reason, one.Unsuited = "it "+unsuited.Predicate(), true
+		case drained != nil:
+			one.Free, one.Lacks, one.Reason = h.FreeFor(&r.Request), missing(h, &r.Request), l.Node(h.ID).DescribeDrain(drained)
 		case !joining && !l.CouldHold(h.ID, r):
 			one.Free, one.Lacks, one.Never = h.FreeFor(withLeastShare(&r.Request)), missing(h, &r.Request), true
 			one.Reason = "it is too small, even when it is empty"
@@ -60,8 +63,10 @@ func (a *Explainer) reasons(sees func(owner string) bool, l *ledger.Ledger, r *l
 					one.Reason = "needed by " + shownName(before, sees) + ", which is ahead in the queue"
 				}
 			}
-			if state := lackedGPUState(h, &r.Request); len(one.InWay) == 0 && state != "" {
-				one.Reason = "it has a GPU that is " + state + `: see "ddocker nodes"`
+			if why := findLackedGPU(h, &r.Request); why.Fault == sched.GPUDrained {
+				one.Reason = "it has a GPU that is " + why.String()
+			} else if len(one.InWay) == 0 && !why.IsZero() {
+				one.Reason = "it has a GPU that is " + why.State() + `: see "ddocker nodes"`
 			}
 			if lacksGPUs(h, &r.Request) {
 				one.Reason = cmp.Or(explainReserved(l, h, &r.Request, sees), one.Reason)
@@ -97,18 +102,18 @@ func never(hosts []protocol.HostReason) bool {
 	return !slices.ContainsFunc(hosts, func(h protocol.HostReason) bool { return !h.Never })
 }
 
-// lackedGPUState returns the state of an unavailable GPU that would do for the request, such as "busy", if the host lacks
-// GPUs for it. Otherwise it returns "".
-func lackedGPUState(h *sched.Host, r *sched.Request) string {
+// findLackedGPU returns why a GPU is unavailable that would do for the request, if the host lacks GPUs for it, and the reason
+// has a state such as "busy". Otherwise the result is zero.
+func findLackedGPU(h *sched.Host, r *sched.Request) sched.Unavailability {
 	if !lacksGPUs(h, r) {
-		return ""
+		return sched.Unavailability{}
 	}
 	for i := range h.GPUs {
-		if state := h.GPUs[i].Unavailable.State(); state != "" && gpus.Matches(r, &h.GPUs[i]) {
-			return state
+		if g := &h.GPUs[i]; g.Unavailable.State() != "" && gpus.Matches(r, g) {
+			return g.Unavailable
 		}
 	}
-	return ""
+	return sched.Unavailability{}
 }
 
 // missing lists what the host lacks for the request, or returns "-".
@@ -147,7 +152,9 @@ func obstacles(l *ledger.Ledger, h *sched.Host, r *sched.Request, sees func(owne
 		g := &p.Grant
 		weight := int64(0)
 		for i := range h.GPUs {
-			if gpu := &h.GPUs[i]; kinds[sched.NoGPU] && slices.Contains(g.GPUs, gpu.UUID) && gpus.Matches(r, gpu) {
+			gpu := &h.GPUs[i]
+			wouldDo := gpus.Matches(r, gpu) && gpu.Unavailable.Fault != sched.GPUDrained
+			if kinds[sched.NoGPU] && slices.Contains(g.GPUs, gpu.UUID) && wouldDo {
 				weight += int64(min(g.CountGPUs(), sched.OneGPU)) << 30
 			}
 		}

@@ -134,11 +134,14 @@ func reservationOf(p *ledger.Placement) *ledger.Reserve {
 func (a *Explainer) explainStopped(l *ledger.Ledger, s *status.Status, now time.Time) string {
 	p, h := s.Placement, l.Host(s.Node)
 	where := "It is not running, and its files are on host " + h.Name
+	drained := l.Node(p.Node).DrainInWay(p.Request)
 	switch {
 	case s.Has(protocol.ConditionStartFailed):
 		return ""
 	case s.Is(ledger.Old), s.Has(protocol.ConditionForbidden):
 		return where + "."
+	case drained != nil && !p.IsDoneJob():
+		return fmt.Sprintf(`%s. It cannot start there while %s: "ddocker start --move %s" starts it elsewhere.`, where, l.Node(p.Node).DescribeDrain(drained), p.Name)
 	case !l.CouldHold(p.Node, reservationOf(p)), h.Unschedulable == "" && !l.CouldWake(p):
 		return where + ", which could not take it even if it were empty."
 	case !a.Hosts.Answers(p.Node):

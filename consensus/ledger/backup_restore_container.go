@@ -239,9 +239,8 @@ func RefuseNewer(name string) *Refusal {
 // findRestorePlace returns what a restored placement had, as far as a resting one knows. If a port that the cluster has chosen
 // for it is taken, it gets others.
 func (l *Ledger) findRestorePlace(old *Placement, n *Node, lost bool) (*sched.Grant, sched.Shortage, bool) {
-	p, h := old.resized(anywhere(old.Request)), emptied(n)
+	p, h := old.resized(anywhere(old.Request)), inService(n)
 	r := p.next("")
-	h.Unschedulable = ""
 	taken := func(b sched.Binding) bool { return l.ports.count(b.Port()) > 0 }
 	if l.findTakenPort(n, p, p.Grant.Ports) != "" || lost && slices.ContainsFunc(p.Grant.Ports, taken) {
 		r.Ports = p.Request.Ports

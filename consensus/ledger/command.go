@@ -61,6 +61,7 @@ type Command struct {
 	UseToken  *UseToken          `json:"useToken,omitempty"`
 	Revoke    *Revoke            `json:"revoke,omitempty"`
 	Drain     *Drain             `json:"drain,omitempty"`
+	DrainGPUs *DrainGPUs         `json:"drainGPUs,omitempty"`
 	Detain    *Detain            `json:"detain,omitempty"`
 	LabelNode *LabelNode         `json:"labelNode,omitempty"`
 	Claim     *Claim             `json:"claim,omitempty"`

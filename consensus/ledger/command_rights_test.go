@@ -110,6 +110,7 @@ var rights = []struct {
 	{"a token's end", Command{Revoke: &Revoke{}}, true, true},
 	{"a container of a cannot go", Command{Detain: &Detain{Node: "a"}}, true, false},
 	{"a is drained", Command{Drain: &Drain{Node: "a"}}, true, true},
+	{"a GPU of a is drained", Command{DrainGPUs: &DrainGPUs{Node: "a"}}, true, true},
 	{"a is labelled", Command{LabelNode: &LabelNode{Node: "a"}}, true, true},
 	{"a claim of an image that a makes", Command{Claim: &Claim{Node: "a"}}, true, true},
 	{"a claim given up", Command{Unclaim: &Unclaim{}}, true, true},

@@ -172,7 +172,11 @@ func filterSize(e *Eligibility) check {
 	return func(n *Node) objection {
 		request := anywhere(e.placement.Request)
 		request.Ports = nil
-		if shortage, fits := fitEmpty(n, request); !fits {
+		h := emptied(n)
+		if e.purpose == ForBackup { // a GPU in repair must not end the backups on its host
+			h = inService(n)
+		}
+		if shortage, fits := fitAnywhere(h, request); !fits {
 			return because("it " + shortage.Predicate())
 		}
 		return objection{}

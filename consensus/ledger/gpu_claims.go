@@ -115,6 +115,9 @@ func (l *Ledger) gpusWithout(n *Node, but string, gone func(*Placement) bool) []
 // held or registered, the GPU is unavailable. While the GPU is held, its MIG devices are unavailable.
 func (l *Ledger) unschedulableReason(n *Node, h *holders, i int) sched.Unavailability {
 	g := &n.Capacity.GPUs[i]
+	if d := n.drainOf(g); d != nil {
+		return d.Unavailability()
+	}
 	for _, uuid := range [...]string{g.UUID, g.Of} {
 		for _, id := range l.gpus[uuid] {
 			if id != n.Node && uuid != "" {

@@ -269,7 +269,8 @@ func staked(t fataler, l *Ledger) {
 					closed = true
 				}
 			}
-			closed = closed || cut(n, i)
+			isDrained := slices.ContainsFunc(n.DrainedGPUs, func(d DrainedGPU) bool { return d.UUID == g.UUID || d.UUID == g.Of })
+			closed = closed || cut(n, i) || isDrained
 			if closed != !g.Unavailable.IsZero() || !told.Unavailable.IsZero() || told.UUID != g.UUID || told.Model != g.Model {
 				t.Fatalf("%s: GPU %+v of the registered %+v is wrongly open or closed", n.Name, g, told)
 			}

@@ -120,6 +120,10 @@ type Node struct {
 	// Drained is the name of the user who made the node unschedulable for new containers. Empty if it is not
 	// drained.
 	Drained string
+	// DrainReason is what that user has told the others. It may be empty.
+	DrainReason string
+	// DrainedGPUs are out of service, whether or not the node is drained. Replaced, never modified.
+	DrainedGPUs []DrainedGPU
 	// Evacuation is set while the containers of a drained node are to move.
 	Evacuation *Evacuation
 	// Labels are the node's labels. Placement rules and users refer to them.

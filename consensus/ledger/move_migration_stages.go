@@ -141,6 +141,9 @@ func (l *Ledger) whyObstructed(p *Placement, next MigrationStage) string {
 	if p.Migration.Drain && next == MigrationStopping && n.Drained != "" {
 		return "host " + n.Name + " is " + n.Unschedulable()
 	}
+	if d := n.DrainUnder(&to.Place); d != nil && to.Holds && next == MigrationStopping {
+		return n.DescribeDrain(d)
+	}
 	why := cmp.Or(l.findTakenPort(n, p, ports), l.findTakenName(p.Migration))
 	if x, isOut := l.Eligibility(p, ForMove).AtLeast(Lasting).RulesOut(n); isOut {
 		why = x.Reason()

@@ -124,7 +124,7 @@ func (l *Ledger) putNode(n *Node) {
 // Unschedulable returns the reason why the node accepts no new containers, or "" if it does.
 func (n *Node) Unschedulable() string {
 	if n.Drained != "" {
-		return "drained by " + n.Drained
+		return "drained " + describeDrainer(n.Drained, n.DrainReason)
 	}
 	return n.Observed.Unschedulable
 }
@@ -143,12 +143,21 @@ func (l *Ledger) drain(c *Drain) Result {
 	if old == nil {
 		return refuse(Unknown, "node %s is not in the cluster", c.Node)
 	}
+
+	reason := old.DrainReason
+	if c.Reason != nil {
+		reason = *c.Reason
+	}
+	if refusal := checkDrainReason(reason); refusal != nil {
+		return Result{Refusal: refusal}
+	}
+
 	evacuation := l.nextEvacuation(old, c)
 	n := *l.nodes[c.Node]
 	n.Evacuation = evacuation
-	n.Drained = cmp.Or(c.By, unnamedUser)
+	n.Drained, n.DrainReason = cmp.Or(c.By, unnamedUser), reason
 	if c.Open {
-		n.Drained = ""
+		n.Drained, n.DrainReason = "", ""
 	}
 	l.putNode(&n)
 	return Result{}

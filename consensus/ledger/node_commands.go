@@ -16,6 +16,8 @@ type Drain struct {
 	Node string `json:"node"`
 	// By is the name of the user who drains it.
 	By string `json:"by,omitempty"`
+	// Reason replaces [Node.DrainReason], unless it is nil.
+	Reason *string `json:"reason,omitempty"`
 	// Open makes the node schedulable again.
 	Open bool `json:"open,omitempty"`
 	// Move begins an [Evacuation], or its next round. Stay ends it, as Open does. Without them it goes on as it is.

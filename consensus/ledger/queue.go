@@ -387,7 +387,7 @@ func (l *Ledger) tooSmall(c *Reserve, nodes []*Node, excluded []Exclusion) *sche
 	return noFit
 }
 
-// CouldHold reports whether the node is large enough for the reservation. It does not matter what the node
+// CouldHold reports whether the node is large enough for the reservation, without its drained GPUs. It does not matter what the node
 // holds, whether it is unschedulable, and which hosts the reservation asks for.
 func (l *Ledger) CouldHold(node string, c *Reserve) bool {
 	n := l.nodes[node]
@@ -398,8 +398,10 @@ func (l *Ledger) CouldHold(node string, c *Reserve) bool {
 	return fits
 }
 
-func fitEmpty(n *Node, r sched.Request) (sched.Shortage, bool) {
-	h := emptied(n)
+func fitEmpty(n *Node, r sched.Request) (sched.Shortage, bool) { return fitAnywhere(emptied(n), r) }
+
+// fitAnywhere is [sched.Fit] without the rules for hosts. It opens h, which must be a copy.
+func fitAnywhere(h *sched.Host, r sched.Request) (sched.Shortage, bool) {
 	h.Unschedulable, r.Host, r.Only = "", "", nil
 	return sched.Fit(h, &r)
 }
@@ -411,10 +413,20 @@ func (l *Ledger) CouldStand(node string, c *Reserve) (sched.Shortage, bool) {
 	return shortage, ok
 }
 
-// emptied returns the node's host as if it held nothing, and all GPUs were open.
+// emptied returns the node's host as if it held nothing, and all GPUs were open. Drains stay, because waiting does not end them.
 func emptied(n *Node) *sched.Host {
+	h := inService(n)
+	h.Unschedulable = n.host.Unschedulable
+	for i := range h.GPUs {
+		h.GPUs[i].Unavailable = n.drainOf(&h.GPUs[i]).Unavailability()
+	}
+	return h
+}
+
+// inService returns the node's host as if it held nothing, and it and all its GPUs were open.
+func inService(n *Node) *sched.Host {
 	h := *n.host
-	h.Held = sched.Held{}
+	h.Unschedulable, h.Held = "", sched.Held{}
 	h.GPUs = slices.Clone(h.GPUs)
 	for i := range h.GPUs {
 		h.GPUs[i].Unavailable, h.GPUs[i].Reserved = sched.Unavailability{}, 0

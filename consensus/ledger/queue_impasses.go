@@ -31,7 +31,8 @@ type Impasse struct {
 	Shortage  sched.Shortage // of that host
 	Holders   []*Placement   // in the way; a container of the host's own Docker has no ID
 	Volume    *Object
-	CouldMove bool // another host would do if the container took its files along
+	GPU       *DrainedGPU // with ImpasseDrained, if a GPU is in the way and not the host
+	CouldMove bool        // another host would do if the container took its files along
 }
 
 // Impasses judges the queue by the hosts as they will be when all containers have ended that end by themselves or can be
@@ -144,6 +145,9 @@ func (s *Impasses) judgeHost(p *Placement, n *Node, eligible *Eligibility) *Impa
 	if x, isOut := eligible.RulesOut(n); isOut {
 		return &Impasse{Kind: ImpasseNoHost, Shortage: x.Shortage()}
 	}
+	if d := n.DrainInWay(*p.RequestFor(n.Node)); d != nil {
+		return &Impasse{Kind: ImpasseDrained, GPU: d}
+	}
 	l := s.ledger
 	if shortage, fits := fitBeside(p, n, nil); !fits {
 		return &Impasse{Kind: ImpasseNoHost, Shortage: shortage}
@@ -188,7 +192,7 @@ func fitBeside(p *Placement, n *Node, holders []*Placement) (sched.Shortage, boo
 	h := emptied(n)
 	h.Unschedulable = ""
 	for i, g := range n.host.GPUs {
-		if fault := g.Unavailable.Fault; fault == sched.GPULost || fault == sched.GPUWithheld {
+		if g.Unavailable.IsLasting() {
 			h.GPUs[i].Unavailable = g.Unavailable
 		}
 	}

@@ -57,7 +57,7 @@ func (s *script) inherit(a args) *Inherit {
 	}
 	if a.has("hosts") {
 		for _, n := range s.former.Nodes() {
-			c.Expected = append(c.Expected, Expected{n.Name, n.Labels, n.Drained})
+			c.Expected = append(c.Expected, Expected{n.Name, n.Labels, n.Drained, n.DrainReason, n.DrainedGPUs})
 		}
 	}
 	if a.has("things") {

@@ -39,7 +39,8 @@ import (
 //	token HASH USES MINUTES
 //	use HASH
 //	revoke HASH
-//	drain NODE [by=WORD] [open]
+//	drain NODE [by=WORD] [reason=WORD] [open]
+//	draingpus NODE UUID [by=WORD] [reason=WORD] [open]
 //	disk NODE [lacks=SHORTAGE]
 //	dataset ID NAME on=NODE [owner=WORD] [digest=WORD] [store=NAME]   reserve mounts it with data=ID
 //	undataset ID…
@@ -320,6 +321,11 @@ func (a args) command(verb string) Command {
 		c.Configure = a.settings()
 	case "drain":
 		c.Drain = &Drain{Node: a.word(0), By: a.key("by"), Open: a.has("open")}
+		if reason := a.key("reason"); reason != "" {
+			c.Drain.Reason = &reason
+		}
+	case "draingpus":
+		c.DrainGPUs = &DrainGPUs{Node: a.word(0), GPUs: []DrainedGPU{{UUID: a.word(1), By: a.key("by"), Reason: a.key("reason")}}, Open: a.has("open")}
 	case "disk":
 		c.ReportDisk = &ReportDisk{Node: a.word(0), Shortage: protocol.DiskShortage(a.key("lacks"))}
 	case "label":

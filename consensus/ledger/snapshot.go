@@ -85,6 +85,9 @@ type nodeRecord struct {
 	FullDisk   *FullDisk   `json:"fullDisk,omitempty"`
 	DiskFreed  time.Time   `json:"diskFreed,omitzero"`
 	EngineDown time.Time   `json:"engineDown,omitzero"`
+
+	DrainReason string       `json:"drainReason,omitempty"`
+	DrainedGPUs []DrainedGPU `json:"drainedGPUs,omitempty"`
 }
 
 // Snapshot returns the present state. It copies pointers to the records, not the records
@@ -125,7 +128,10 @@ func (s Snapshot) WriteTo(w io.Writer) (int64, error) {
 	s.head.Packs = len(packs)
 	err := out.Encode(s.head)
 	for _, n := range s.nodes {
-		err = errors.Join(err, out.Encode(nodeRecord{n.Register, n.Observed, n.evicted, n.Drained, n.Labels, n.Vote, n.revision, n.Storage, n.Survey, n.Evacuation, n.FullDisk, n.diskFreed, n.EngineDown}))
+		err = errors.Join(err, out.Encode(nodeRecord{
+			n.Register, n.Observed, n.evicted, n.Drained, n.Labels, n.Vote, n.revision, n.Storage, n.Survey,
+			n.Evacuation, n.FullDisk, n.diskFreed, n.EngineDown, n.DrainReason, n.DrainedGPUs,
+		}))
 	}
 	for _, p := range s.placements {
 		err = errors.Join(err, out.Encode(p))

@@ -45,6 +45,9 @@ type Expected struct {
 	Name    string            `json:"name"`
 	Labels  map[string]string `json:"labels,omitempty"`
 	Drained string            `json:"drained,omitempty"`
+
+	DrainReason string       `json:"drainReason,omitempty"`
+	DrainedGPUs []DrainedGPU `json:"drainedGPUs,omitempty"`
 }
 
 func (l *Ledger) inherit(c *Inherit) Result {
@@ -126,10 +129,11 @@ func shareOne(a, b []string) bool {
 	})
 }
 
-// welcome gives a new node the labels and the drain that a restored snapshot has for its name.
+// welcome gives a new node the labels and the drains that a restored snapshot has for its name.
 func (l *Ledger) welcome(n *Node) {
 	if at := slices.IndexFunc(l.expected, func(e Expected) bool { return e.Name == n.Name }); at >= 0 {
 		n.Labels, n.Drained = l.expected[at].Labels, l.expected[at].Drained
+		n.DrainReason, n.DrainedGPUs = l.expected[at].DrainReason, l.expected[at].DrainedGPUs
 		l.expected = slices.Delete(slices.Clone(l.expected), at, at+1)
 	}
 }

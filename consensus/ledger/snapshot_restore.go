@@ -157,6 +157,7 @@ func (l *Ledger) readNode(in *json.Decoder) error {
 	n.Observed, n.evicted, n.Drained, n.Labels, n.Vote = r.Observed, r.Evicted, r.Drained, r.Labels, r.Vote
 	n.Storage, n.Survey, n.Evacuation = r.Storage, r.Survey, r.Evacuation
 	n.FullDisk, n.diskFreed, n.EngineDown = r.FullDisk, r.DiskFreed, r.EngineDown
+	n.DrainReason, n.DrainedGPUs = r.DrainReason, r.DrainedGPUs
 	l.putNode(&n)
 	l.setHoldings(n.Node, sortHoldings(r.Observed.Images))
 	l.nodes[n.Node].revision = r.Revision

@@ -78,6 +78,7 @@ var verbs = []verbRow{
 
 	// Nodes and tokens.
 	verb[Drain]{apply: (*Ledger).drain, from: anyNode[Drain], needsID: true},
+	verb[DrainGPUs]{apply: (*Ledger).drainGPUs, from: anyNode[DrainGPUs], needsID: true},
 	verb[Detain]{apply: (*Ledger).detain, from: itsNode[Detain], needsID: true},
 	verb[LabelNode]{apply: (*Ledger).labelNode, from: anyNode[LabelNode], needsID: true},
 	verb[Token]{apply: (*Ledger).addToken, from: anyNode[Token], needsID: true},

@@ -28,6 +28,7 @@ type GPU struct {
 	// Free says that a new container could get it. A GPU that is lost or on a drained host may be
 	// neither held nor free.
 	Free    bool
+	Drained bool     // the GPU itself is out of service
 	Reading *gpu.GPU // nil if the driver does not show it
 	// Outsiders has the GPU once for each User whose processes use it without a grant.
 	Outsiders []GPU
@@ -52,6 +53,7 @@ func join(l *ledger.Ledger, node string, state gpu.State) (m Moment) {
 	}
 	for _, g := range h.GPUs {
 		device := GPU{UUID: g.UUID, Index: g.Index, Model: modelName(g.Model), Free: g.Unavailable.IsZero() && h.Unschedulable == "" && n.FullDisk == nil}
+		device.Drained = g.Unavailable.Fault == sched.GPUDrained
 		if g.Unavailable.Fault == sched.GPUBusy {
 			device.User = Outside
 		}

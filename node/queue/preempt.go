@@ -173,7 +173,7 @@ func (p *planner) isServed(w *ledger.Placement) bool {
 func (p *planner) hasLostRoom(w *ledger.Placement) bool {
 	mayLinger := func(node string) bool {
 		h := p.l.Host(node)
-		return h == nil || slices.ContainsFunc(h.GPUs, func(g sched.GPU) bool { return !g.Unavailable.IsZero() })
+		return h == nil || slices.ContainsFunc(h.GPUs, func(g sched.GPU) bool { return !g.Unavailable.IsZero() && g.Unavailable.Fault != sched.GPUDrained })
 	}
 	nodes := w.QueueEntry.Earmarked
 	if len(nodes) == 0 {

@@ -52,6 +52,9 @@ func (n *Runners) readyDispatched(r *runner, p *ledger.Placement) (id string, er
 	if taken := n.Ports.BusyPorts(p); taken != "" {
 		return "", fmt.Errorf("port %s of host %s is in use by a process of the host", taken, n.Cfg.Name)
 	}
+	if why := n.describeDrainUnder(p); why != "" { // since the dispatch
+		return "", host.Busy("%s", why)
+	}
 	n.GPUs.AwaitMemory(n.Life, p.Grant.GPUs)
 	if slices.ContainsFunc(p.Grant.GPUs, n.GPUs.HasLeak) {
 		n.GPUs.Report(n.Life) // so that the queue chooses another GPU

@@ -132,6 +132,10 @@ func (n *Runners) ReadyContainer(ctx context.Context, container string) (id stri
 // prepareAndSend calls send in the runner's turn. A container that rests gets a place again before, and is recreated if it
 // cannot get its new GPUs otherwise. Admit may refuse that before anything is changed.
 func (n *Runners) prepareAndSend(ctx context.Context, container string, restart bool, admit func() error, send func(id string)) error {
+	if p := n.PlacementOf(container); !restart && n.describeDrainUnder(p) != "" {
+		n.settle(ctx, p.ID, true) // so that it asks for other GPUs, if it has ended
+	}
+
 	for again := true; again; {
 		r, id, err := n.take(ctx, container)
 		if err != nil {
@@ -174,6 +178,11 @@ func (n *Runners) startInTurn(ctx context.Context, r *runner, container string, 
 			err = p.RefuseUntilRemounted()
 		}
 		return container, true, err
+	}
+	if !restart {
+		if err := n.checkUndrained(p); err != nil {
+			return "", false, err
+		}
 	}
 	var outsideGPUs []string
 	if p != nil {

@@ -86,6 +86,10 @@ work() {
   if since 15; then fill_backups; fi
   if since 30; then fill_datasets; fi
   fill_gpus
+  if since 36; then
+    ddocker node drain h2 --reason fans
+    ddocker node drain h1 --gpu 1 --reason hot # "part" goes on running there
+  fi
 
   # The container "stopped" gives its half core back some seconds after its end.
   if since 11; then soon says 0 free_fraction h3; fi
@@ -247,6 +251,11 @@ list_hosts_and_users() {
   ddocker nodes -q | while read -r host; do
     ddocker node inspect "$host" --format 'host {{.Name}} {{.ID}} {{.State}} {{json .Labels}}
 free {{.Name}} {{json .FreeMilliCPU}} {{json .FreeMemory}}'
+    if since 36; then
+      ddocker node inspect "$host" --format '{{with index . "DrainReason"}}drain {{$.Name}} {{.}}
+{{end}}{{range index . "DrainedGPUs"}}drain {{$.Name}} {{.UUID}} {{.Reason}}
+{{end}}' | sed '/^$/d'
+    fi
   done
   # Level 6 had no setting "stopped", and always held.
   ddocker config show | sed -En '/"options_for_run"|"admin_prune"|"stopped": "hold"/d; s/^ *(.*[^,]),?$/setting \1/; /"/p'

@@ -44,6 +44,13 @@ func (s *listing) hosts() {
 			labels = append(labels, fmt.Sprintf("%q:%q", key, n.Labels[key]))
 		}
 		s.add("host", n.Name, n.Node, state, "{"+strings.Join(labels, ",")+"}")
+
+		if n.DrainReason != "" {
+			s.add("drain", n.Name, n.DrainReason)
+		}
+		for _, d := range n.DrainedGPUs {
+			s.add("drain", n.Name, d.UUID, d.Reason)
+		}
 	}
 
 	for _, h := range s.Hosts() {

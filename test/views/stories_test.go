@@ -139,6 +139,18 @@ func TestQueuedInVain(t *testing.T) {
 	})
 }
 
+func TestDrainedGPU(t *testing.T) {
+	record(t, func(r *recorder) {
+		r.run(owner, "web", onN2, gpu)
+		r.try("POST /ddocker/nodes/n2/drain?gpu=0&reason=fan", other, admin)
+		r.step("it holds a drained GPU")
+
+		r.do(owner, "POST /containers/web/stop", "")
+		r.try("POST /containers/web/start", owner)
+		r.step("its host has no other")
+	})
+}
+
 func TestShareOfAGPU(t *testing.T) {
 	record(t, func(r *recorder) {
 		const share = `"DeviceRequests":[{"Count":1,"Capabilities":[["gpu"]],"Options":{"share":"8g"}}]`

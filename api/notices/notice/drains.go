@@ -22,7 +22,7 @@ func listDrained(l *ledger.Ledger, r Reader, now time.Time) (list []Notice) {
 			if p.DrainBlocker == nil && p.Migrated == nil || !r.Gets(p.Owner) {
 				continue
 			}
-			for _, n := range append(tellMoved(p), tellBlocker(l, p, r, now)...) {
+			for _, n := range append(tellMoved(l, p), tellBlocker(l, p, r, now)...) {
 				if at, has := places[n.Topic]; !has {
 					places[n.Topic], list = len(list), append(list, n)
 				} else if n.At.Before(list[at].At) {
@@ -45,12 +45,26 @@ func tellOfHost(p *ledger.Placement, host string, event protocol.NoticeEvent, at
 	return told
 }
 
-func tellMoved(p *ledger.Placement) []Notice {
+// sayDrainReason returns the words that follow "drained", which are none without a reason.
+func sayDrainReason(reason string) Text {
+	if reason == "" {
+		return say("")
+	}
+	return say(" (%s)", reason)
+}
+
+func tellMoved(l *ledger.Ledger, p *ledger.Placement) []Notice {
 	m := p.Migrated
 	if m == nil || !m.Drain || m.Why != "" {
 		return nil
 	}
-	return tellOfHost(p, m.From, protocol.NoticeMoved, m.At, say("has moved to %s with its files, because %s has drained %s", m.To, m.By, m.From))
+
+	text := say("has moved to %s with its files, because %s has drained %s", m.To, m.By, m.From)
+	// A later drain of that host may have another reason.
+	if from := l.NodeNamed(m.From); from != nil && from.Evacuation != nil && from.Evacuation.ID <= m.ID {
+		text = text.then("%s", sayDrainReason(from.DrainReason))
+	}
+	return tellOfHost(p, m.From, protocol.NoticeMoved, m.At, text)
 }
 
 func tellBlocker(l *ledger.Ledger, p *ledger.Placement, r Reader, now time.Time) []Notice {
@@ -59,13 +73,14 @@ func tellBlocker(l *ledger.Ledger, p *ledger.Placement, r Reader, now time.Time)
 		return nil
 	}
 	e, host, at := l.EvacuationOf(p), l.Node(p.Node).Name, h.At
+	drained := say("%s, which %s has drained%s", host, e.By, sayDrainReason(l.Node(p.Node).DrainReason))
 	when := say("now")
 	if left := e.Due.Sub(now); left >= time.Second {
 		when = say("in %s", sayLength(left))
 	}
 	switch {
 	case h.Stays() && !p.IsMigrating():
-		text := say("stays on %s, which %s has drained: %s", host, e.By, h.Why.For(r.Sees))
+		text := say("stays on %s: %s", drained, h.Why.For(r.Sees))
 		if !h.IsGivenUp() && !p.Rests() && !e.Due.IsZero() {
 			if text = text.then(". If that changes, it will be stopped and moved"); e.Due.Sub(now) >= time.Second {
 				text = text.then(", %s at the earliest", when)
@@ -76,16 +91,29 @@ func tellBlocker(l *ledger.Ledger, p *ledger.Placement, r Reader, now time.Time)
 		return nil
 	case e.Due.IsZero():
 		return tellOfHost(p, host, protocol.NoticeDrain, latest(at, e.Since),
-			say("runs on %s, which %s has drained: it will move with its files once it stops. To move it now: %s", host, e.By, advice.Command("ddocker move "+p.Name)))
+			say("runs on %s: it will move with its files once it stops. To move it now: %s", drained, advice.Command("ddocker move "+p.Name)))
 	}
 	if again := e.Due.Add(-lastCall); !again.After(now) {
 		at = latest(at, again)
 	}
 	told := tellOfHost(p, host, protocol.NoticeDrain, latest(at, e.Since),
-		say("runs on %s, which %s has drained: it will be stopped, moved and restarted %s, and what is only in memory is lost. To choose the moment: %s",
-			host, e.By, when, advice.Command("ddocker move "+p.Name)))
+		say("runs on %s: it will be stopped, moved and restarted %s, and what is only in memory is lost. To choose the moment: %s",
+			drained, when, advice.Command("ddocker move "+p.Name)))
 	told[0].Due = e.Due
 	return told
+}
+
+// tellDrainedGPU tells the owner of a container that it holds a GPU which is out of service.
+func tellDrainedGPU(l *ledger.Ledger, p *ledger.Placement) []Notice {
+	n := l.Node(p.Node)
+	d := n.DrainUnder(&p.Grant)
+	if d == nil {
+		return nil
+	}
+
+	text := say("%s holds %s of %s, which %s has drained%s: it keeps that GPU until it stops, and does not get it again",
+		p.Name, protocol.NameGPU(n.IndexOf(d.UUID), d.UUID), n.Name, d.By, sayDrainReason(d.Reason))
+	return tellOwner(p, protocol.NoticeGPUDrained, d.At, text)
 }
 
 // listDrainedVolumes returns the notices about volumes that a drain has moved, or cannot move.
@@ -106,7 +134,8 @@ func listDrainedVolumes(l *ledger.Ledger, r Reader) (list []Notice) {
 		n, h := l.Node(o.Home), o.DrainBlocker
 		isDrained := n != nil && n.Evacuation != nil && o.Transfer == nil
 		if isDrained && h.Stays() && h.Evacuation == n.Evacuation.ID && h.Kind != ledger.DrainBlockerCancelled {
-			tell(protocol.NoticeNotMoved, h.At, say("stays on %s, which %s has drained: %s", n.Name, n.Evacuation.By, strings.ReplaceAll(h.Why.For(r.Sees), o.Name, name)))
+			tell(protocol.NoticeNotMoved, h.At, say("stays on %s, which %s has drained%s: %s",
+				n.Name, n.Evacuation.By, sayDrainReason(n.DrainReason), strings.ReplaceAll(h.Why.For(r.Sees), o.Name, name)))
 		}
 	}
 	return list

@@ -38,6 +38,7 @@ func List(l *ledger.Ledger, ended []protocol.Job, r Reader, now time.Time) (list
 			if r.Gets(p.Owner) && (p.Job == nil || !hasEnded[p.Job.Name]) {
 				s := status.OfPlacement(l, p)
 				list = append(list, slices.Concat(tellDispatched(l, p), tellPreempting(l, p, r, now), tellPreempted(&s, r), tellFailure(&s), tellBackupFailure(l, p, now), tellFailover(l, &s))...)
+				list = append(list, tellDrainedGPU(l, p)...)
 			}
 		}
 	}

@@ -40,15 +40,32 @@ type drainOptions struct {
 	move, archived, detach, cancel, timed bool
 	by                                    string
 	format                                table.AnswerFormat
+	gpus                                  []string
+	reason                                string
+	hasReason                             bool
+}
+
+// query returns the GPUs and the reason of the drain.
+func (o *drainOptions) query() url.Values {
+	query := url.Values{}
+	if len(o.gpus) > 0 {
+		query[protocol.QueryGPU] = o.gpus
+	}
+	if o.hasReason {
+		query.Set(protocol.QueryReason, o.reason)
+	}
+	return query
 }
 
 func newNodeDrain(a *command.App) *cobra.Command {
 	var o drainOptions
 	c := &cobra.Command{
 		Use:   "drain [OPTIONS] NAME [NAME...]",
-		Short: "Stop placing containers on hosts, and optionally move theirs away",
+		Short: "Take hosts or single GPUs out of service, and optionally move containers away",
 		Long: "Stop placing new containers on hosts. Running containers keep running, and volumes stay until a container needs them elsewhere. " +
 			"A voter hands its vote to another host if one can take it.\n\n" +
+			"With --gpu, only those GPUs are taken out of service, until \"ddocker node activate --gpu\". " +
+			"A container keeps such a GPU until it stops, and its owner gets a notice. Users see the --reason wherever they see the drain.\n\n" +
 			"With --move, stopped and queued containers move to other hosts with their files, and so do idle volumes and restore points. " +
 			"Datasets are copied, and so are images that were made or run through the cluster. The owners of running containers get a notice. " +
 			"A running container moves when it stops; at the time of --by it is stopped, moved and restarted. " +
@@ -56,11 +73,21 @@ func newNodeDrain(a *command.App) *cobra.Command {
 			"The archived members of old jobs stay on their host. To retire the host, take them along with --archived.\n\n" +
 			"The drain continues if you interrupt the command; \"ddocker node activate\" or --cancel ends it. " +
 			"Repeating the command keeps the deadline, and retries failed or cancelled moves.",
-		Example:           "  ddocker node drain HOST\n  ddocker node drain HOST --move --by 18:00",
+		Example:           "  ddocker node drain HOST\n  ddocker node drain HOST --move --by 18:00 --reason \"new driver\"\n  ddocker node drain HOST --gpu 1 --reason \"fan is broken\"",
 		Args:              syntax.Arguments(1, -1),
 		ValidArgsFunction: completion.Names(a, 0, completion.NodeNames),
 		RunE: func(c *cobra.Command, hosts []string) error {
-			switch o.timed = c.Flags().Changed("by"); {
+			if err := checkGPUFlag(c, o.gpus); err != nil {
+				return err
+			}
+
+			o.timed, o.hasReason = c.Flags().Changed("by"), c.Flags().Changed("reason")
+			isAboutMoves := o.move || o.cancel || o.timed || o.detach || o.archived || o.format != ""
+			switch {
+			case len(o.gpus) > 0 && isAboutMoves:
+				return command.ExitError{Code: 125, Err: errors.New(`--gpu moves nothing, so it goes only with --reason: drain the GPU, and then run "ddocker move NAME" for a container that holds it`)}
+			case o.cancel && o.hasReason:
+				return command.ExitError{Code: 125, Err: errors.New("give either --reason or --cancel")}
 			case o.move && o.cancel:
 				return command.ExitError{Code: 125, Err: errors.New("give either --move or --cancel")}
 			case !o.move && (o.timed || o.detach):
@@ -74,12 +101,14 @@ func newNodeDrain(a *command.App) *cobra.Command {
 			case o.move:
 				return evacuate(c.Context(), a, hosts, o)
 			}
-			if err := a.EachDone(c.Context(), hosts, http.MethodPost, protocol.PathNodeDrain); err != nil {
+			if err := changeService(c.Context(), a, hosts, protocol.PathNodeDrain, o.query()); err != nil || len(o.gpus) > 0 {
 				return err
 			}
 			return awaitNeededVotes(c.Context(), a, hosts)
 		},
 	}
+	c.Flags().StringSliceVar(&o.gpus, "gpu", nil, "Drain only this GPU, by `index` or UUID (repeatable)")
+	c.Flags().StringVar(&o.reason, "reason", "", "Tell users why, in one line of `text`")
 	c.Flags().BoolVar(&o.move, "move", false, "Move the containers and idle volumes to other hosts")
 	c.Flags().BoolVar(&o.archived, "archived", false, "Also move the archived members of old jobs")
 	c.Flags().StringVar(&o.by, "by", "", "When to stop and move running containers: 18:00, 2h, a date, now or never")
@@ -129,13 +158,15 @@ func evacuate(ctx context.Context, a *command.App, hosts []string, o drainOption
 		aside := *a
 		aside.Stdout, a = a.Stderr, &aside
 	}
-	now, query, hasPassed := time.Now(), url.Values{}, false
+	now, query, hasPassed := time.Now(), o.query(), false
 	if o.timed {
 		due, err := syntax.ParseDeadline(o.by, now)
 		if err != nil {
 			return command.ExitError{Code: 125, Err: err}
 		}
-		if query = (url.Values{"by": {protocol.Never}, "typed": {o.by}}); !due.IsZero() {
+		query.Set("by", protocol.Never)
+		query.Set("typed", o.by)
+		if !due.IsZero() {
 			query.Set("by", due.Format(time.RFC3339))
 			hasPassed = due.Before(now)
 		}
@@ -153,7 +184,7 @@ func evacuate(ctx context.Context, a *command.App, hosts []string, o drainOption
 		}
 	}
 	for _, host := range hosts[1:] { // so that nothing moves from one of them to the next
-		if _, err := cluster.Read(ctx, http.MethodPost, protocol.FillPath(protocol.PathNodeDrain, url.PathEscape(host)), nil, nil); err != nil {
+		if _, err := cluster.Read(ctx, http.MethodPost, protocol.FillPath(protocol.PathNodeDrain, url.PathEscape(host)), o.query(), nil); err != nil {
 			return err
 		}
 	}

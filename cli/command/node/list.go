@@ -258,11 +258,7 @@ func explainClosed(n protocol.Node, w queuetext.Words) string {
 	}
 	for _, gpu := range n.GPUs {
 		if gpu.Closed != "" {
-			name := gpu.UUID // without an index, the UUID still tells which GPU it is
-			if gpu.Index != "" {
-				name = "GPU " + gpu.Index
-			}
-			reasons = append(reasons, name+" "+gpu.Closed)
+			reasons = append(reasons, protocol.NameGPU(gpu.Index, gpu.UUID)+" "+gpu.Closed)
 		}
 	}
 	return strings.Join(reasons, "; ")

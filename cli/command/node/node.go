@@ -27,16 +27,28 @@ func NewCommand(a *command.App) *cobra.Command {
 }
 
 func newNodeActivate(a *command.App) *cobra.Command {
-	return &cobra.Command{
-		Use:               "activate NAME [NAME...]",
-		Short:             "Let drained hosts take containers again",
-		Example:           "  ddocker node activate gpu2",
+	var gpus []string
+	c := &cobra.Command{
+		Use:   "activate [OPTIONS] NAME [NAME...]",
+		Short: "Let drained hosts or GPUs take containers again",
+		Long: "Let drained hosts take containers again. A GPU that was drained by itself stays out of service until you name it with --gpu. " +
+			"That also forgets the drain of a GPU that has been replaced.",
+		Example:           "  ddocker node activate gpu2\n  ddocker node activate gpu2 --gpu 1",
 		Args:              syntax.Arguments(1, -1),
 		ValidArgsFunction: completion.Names(a, 0, completion.NodeNames),
-		RunE: func(c *cobra.Command, args []string) error {
-			return a.EachDone(c.Context(), args, http.MethodPost, protocol.PathNodeActivate)
+		RunE: func(c *cobra.Command, hosts []string) error {
+			if err := checkGPUFlag(c, gpus); err != nil {
+				return err
+			}
+			query := url.Values{}
+			if len(gpus) > 0 {
+				query[protocol.QueryGPU] = gpus
+			}
+			return changeService(c.Context(), a, hosts, protocol.PathNodeActivate, query)
 		},
 	}
+	c.Flags().StringSliceVar(&gpus, "gpu", nil, "Put only this GPU back into service, by `index` or UUID (repeatable)")
+	return c
 }
 
 func newNodeLabel(a *command.App) *cobra.Command {

@@ -1,0 +1,28 @@
+package ledger
+
+import (
+	"strings"
+	"testing"
+
+	"ddocker/protocol"
+)
+
+func TestTheReasonForADrainIsOneShortLine(t *testing.T) {
+	longest := strings.Repeat("é", protocol.MaxDrainReason)
+	for reason, isValid := range map[string]bool{
+		"": true, longest: true, `100%s <b>hot</b>`: true,
+		longest + "!": false, "two\nlines": false, "\x1b[2J": false, "\u009b2J": false, "a\u202eb": false, "a\u2028b": false,
+	} {
+		l := New()
+		must(t, l, Command{Register: &Register{Node: "n1", Name: "gpu1"}})
+		ofHost := l.drain(&Drain{Node: "n1", Reason: &reason})
+		ofGPU := l.drainGPUs(&DrainGPUs{Node: "n1", GPUs: []DrainedGPU{{UUID: "g0", Reason: reason}}})
+
+		n := l.Node("n1")
+		for _, isDrained := range []bool{ofHost.Refusal == nil, ofGPU.Refusal == nil, n.Drained != "", n.DrainedGPU("g0") != nil} {
+			if isDrained != isValid {
+				t.Errorf("%q: the host has %v, and the GPU %v", reason, ofHost.Refusal, ofGPU.Refusal)
+			}
+		}
+	}
+}
