@@ -56,7 +56,7 @@ func TestSettingsThatNoHostCanSatisfyGetAWarning(t *testing.T) {
 
 func TestQuotasBeyondTheGPUsGetAWarning(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
-		w.SetLimits(settings.Limit{}) // with three GPUs
+		w.SetLimits(settings.Limit{})                                                               // with three GPUs
 		w.Hosts[0].Want(http.StatusCreated, "", wire.Post, "/ddocker/users?role=user&name=bob", "") // beside alice
 		for limits, want := range map[string]string{
 			`"*": {"gpus": 1.5}`:                     "",
