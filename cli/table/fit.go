@@ -97,6 +97,13 @@ func chooseWidths(columns []filledColumn, width int) (shown []filledColumn, gap 
 		}
 		excess := narrow(columns, sum+2*(len(columns)-1)-width, func(c *filledColumn) bool { return c.Cut > 0 && c.width > c.Cut })
 		excess = narrow(columns, excess, func(c *filledColumn) bool { return c.Prose && c.width > len(ditto) })
+
+		// A column whose sentences all go below their rows is only a title, which is not worth another column.
+		if last := &columns[len(columns)-1]; excess > 0 && excess <= last.width+2 && last.isAllBelow() {
+			last.texts[0] = ""
+			return columns, 2
+		}
+
 		least := slices.MaxFunc(columns, func(a, b filledColumn) int { return a.Drop - b.Drop }).Drop
 		if excess <= 0 || least == 0 {
 			narrow(columns, excess, func(c *filledColumn) bool { return !c.Prose })
@@ -104,6 +111,11 @@ func chooseWidths(columns []filledColumn, width int) (shown []filledColumn, gap 
 		}
 		columns = slices.DeleteFunc(columns, func(c filledColumn) bool { return c.Drop == least })
 	}
+}
+
+// isAllBelow reports whether the column is for sentences, and none of them fits its width.
+func (c *filledColumn) isAllBelow() bool {
+	return c.Prose && !slices.ContainsFunc(c.texts[1:], func(text string) bool { return text != "" && runewidth.StringWidth(text) <= c.width })
 }
 
 // measure returns the width that the column asks for. A very long name gets a line of its own, so that it does not cost

@@ -84,3 +84,19 @@ func TestATableFitsEveryWidthWithWholeNames(t *testing.T) {
 		}
 	}
 }
+
+func TestAColumnWithoutCellsPushesNoOtherOut(t *testing.T) {
+	const why = "a process of carol is using it"
+	got := fitted(t, Listing{}, 30, fitRow{"nb", "busybox", "2 hours", "", ""}, fitRow{"lr-1", "busybox", "1 hour", "", why}, fitRow{"lr-2", "busybox", "1 hour", "", why})
+	want := `NAME  IMAGE    AGE
+nb    busybox  2 hours
+lr-1  busybox  1 hour
+    a process of carol is
+    using it
+lr-2  busybox  1 hour
+    as above
+`
+	if got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
+	}
+}
