@@ -107,7 +107,7 @@ func (a *agent) nodeCaller(id, from string) (who fleet.Caller, err error) {
 // userCaller returns the user who has registered the key of a client certificate.
 func (a *agent) userCaller(key, from string) (who fleet.Caller, err error) {
 	err = errors.New("a client certificate of this cluster is needed, and it must not be expired or revoked: " +
-		`run "ddocker login ssh://HOST" if you have an account on a host, or ask an administrator to add you with "ddocker user add"; see docs/admin/users.md`)
+		`run "ddocker login ssh://HOST" if you have an account on a host, or ask an administrator to add you with "ddocker user add"`)
 	a.Log.View(func(l *ledger.Ledger) {
 		if u := l.UserByKey(key, time.Now()); u != nil {
 			who, err = fleet.Caller{Name: u.Name, Role: u.Role, From: from, Key: key}, nil

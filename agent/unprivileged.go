@@ -59,7 +59,7 @@ func prepareWithoutRoot(cfg *link.Config) error {
 			return fmt.Errorf(`%w: set --data-dir and --socket to paths that user %s may write to, or run "sudo ddocker agent"`, err, cfg.User)
 		}
 	}
-	cfg.Logger.Warn("without root, this host has no moves, backups, multi-host networks, ssh or forward, and cannot enforce GPU shares; see docs/reference/settings.md#without-root",
+	cfg.Logger.Warn("without root, this host has no moves, backups, multi-host networks, ssh or forward, and cannot enforce GPU shares",
 		"data-dir", cfg.DataDir, "socket", cfg.Socket)
 	if os.Getenv("DOCKER_HOST") != "" {
 		cfg.Logger.Warn("ddocker's commands follow DOCKER_HOST; to reach this agent, run: export DDOCKER_HOST=unix://" + cfg.Socket)

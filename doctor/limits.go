@@ -112,5 +112,5 @@ func (c endedCause) explain() string {
 	case causeBackup:
 		return `have backups, which their owners can turn off: see "ddocker backup"`
 	}
-	return "are yet to be archived, or cannot be (docs/reference/archive.md has the causes): if their number does not fall, " + listOldJobs
+	return "are yet to be archived, or cannot be: if their number does not fall, " + listOldJobs
 }

@@ -34,7 +34,7 @@ const (
 	// maxFileSize bounds each file that is read, in bytes.
 	maxFileSize = 32 << 20
 	// useDockerfile ends the refusal of what only a Dockerfile can install.
-	useDockerfile = `install it with a Dockerfile, as docs/use/python.md shows`
+	useDockerfile = `install it with a Dockerfile and "ddocker build"`
 )
 
 // scripts install a [Spec], beginning with install.sh.

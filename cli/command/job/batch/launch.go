@@ -49,7 +49,8 @@ var separateLaunchers = []struct {
 }{
 	{
 		regexp.MustCompile(`(^|[\s/;&('"])deepspeed [^;&|\n]*(\.py\b|--module)`), regexp.MustCompile(`--no_ssh\b|--launcher\b|--hostfile\b| -H `),
-		"deepspeed without --no_ssh would run a separate training on each host: use the flags in docs/use/multi-node.md",
+		"deepspeed without --no_ssh would run a separate training on each host: run it in sh -c '…' with " +
+			"--hostfile /ddocker/job/hostfile --no_ssh --node_rank $NODE_RANK --master_addr $MASTER_ADDR --master_port $MASTER_PORT",
 	},
 	{
 		regexp.MustCompile(`\bmpi(run|exec) +[^\s;&|>]`), regexp.MustCompile(`-host|-machinefile| -H |mpi(run|exec) --version`),
@@ -126,7 +127,8 @@ func (l Launch) Check(severalGPUs bool) (warning string, err error) {
 	case lacksLauncher:
 		return oneProcess, nil
 	case runsAccelerate.MatchString(l.shell) && !hasMachineRank.MatchString(l.shell):
-		return "accelerate launch without --machine_rank can run a separate training on each host: use torchrun, or the flags in docs/use/multi-node.md", nil
+		return "accelerate launch without --machine_rank can run a separate training on each host: use torchrun, or run it in sh -c '…' with " +
+			"--num_machines $NNODES --machine_rank $NODE_RANK --num_processes $((NNODES * NPROC_PER_NODE)) --main_process_ip $MASTER_ADDR --main_process_port $MASTER_PORT", nil
 	}
 	return "", nil
 }
