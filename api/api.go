@@ -137,6 +137,10 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, identify func(*http.
 	row, ref, ok := fleet.Find(a.Table, r.Method, path)
 	r = fleet.BoundBody(w, r, row)
 	if !ok {
+		if name := fleet.FindBadName(a.Table, r.Method, path); name != "" {
+			wire.Fail(w, http.StatusNotFound, "%q is no valid name: names have only letters, digits and _.-, and begin with a letter or digit", name)
+			return
+		}
 		w.Header().Set(protocol.HeaderRefusal, string(protocol.KindNoRoute))
 		wire.Fail(w, http.StatusNotFound, "page not found: the cluster does not serve %s %s", r.Method, path)
 		return

@@ -52,3 +52,6 @@ type ContainerExtra struct {
 	Standing   *Standing   `json:",omitempty"`
 	Prospect   *Prospect   `json:",omitempty"`
 }
+
+// VariableCUDADevices lists which of a container's GPUs a CUDA program sees.
+const VariableCUDADevices = "CUDA_VISIBLE_DEVICES"

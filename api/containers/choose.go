@@ -74,7 +74,7 @@ func (a *Containers) ApplyRules(c *fleet.Call, rules []request.Rule, p *ledger.P
 	for _, one := range rules {
 		if one.NamesHost() {
 			host := a.nodeName(one.Value)
-			if err := request.RestrictToHost(r, host, "the request names host "+host); err != nil {
+			if err := request.RestrictToHost(r, host, request.NamedHostReason(host)); err != nil {
 				return err
 			}
 			continue

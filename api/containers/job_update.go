@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ddocker/api/fleet"
+	"ddocker/api/request"
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
@@ -85,11 +86,14 @@ func (a *Containers) readUpdate(w http.ResponseWriter, c *fleet.Call, p *ledger.
 		update.GPUs = &gpus
 	}
 	if gpus.WantsGPUs() {
-		var in struct{ Config struct{ Env []string } }
+		var in struct{ Config request.Program }
 		if !a.Hosts.Answers(p.Node) || a.Inspect(c.Context(), p.Node, p.Container, &in) != nil {
 			in.Config.Env = a.images.ImageConfig(c.Context(), p.Image).Env
 		}
 		gpus.Requires = sched.ReadRequirements(in.Config.Env)
+		if err := a.CheckCUDAChoice(in.Config.FindKeptCUDAChoice(), &gpus); err != nil {
+			return nil, err
+		}
 	}
 	if r, _ := update.Resize(p.Request); size.IsSet() {
 		args.Set("size", r.String())

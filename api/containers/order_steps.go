@@ -61,6 +61,7 @@ func (a *Containers) order(c *fleet.Call, top map[string]json.RawMessage) (*Orde
 		r.checkClientPaths,
 		r.checkFailover,
 		r.stayWithOldVolumes,
+		r.checkCUDAChoice,
 
 		// A job keeps the finished body, and datasets and the start depend on the job.
 		r.addJob,

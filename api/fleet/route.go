@@ -78,6 +78,19 @@ func Find(table []Route, method, path string) (row *Route, ref string, ok bool) 
 	return nil, "", false
 }
 
+// FindBadName returns the word in a path that keeps [Find] from matching it, because nothing can have that name. Otherwise it returns "".
+func FindBadName(table []Route, method, path string) string {
+	for word := range strings.SplitSeq(path, "/") {
+		if strings.Trim(word, ".") == "" || wire.Reference.MatchString(word) {
+			continue
+		}
+		if _, _, ok := Find(table, method, strings.Replace(path, "/"+word, "/name", 1)); ok {
+			return word
+		}
+	}
+	return ""
+}
+
 // takes reports whether ref can stand for {}. The cluster does not choose the names of networks and users, who own datasets.
 func (row *Route) takes(ref string) bool {
 	switch {

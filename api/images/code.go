@@ -44,8 +44,11 @@ type codeImage struct {
 func (a *Images) readCodeImage(c *fleet.Call) (*codeImage, error) {
 	query, user := c.URL.Query(), a.Who(c).Name
 	ref, diffID, commit := query.Get("fromImage"), query.Get("digest"), query.Get("commit")
+	if ref != "" && !wire.Reference.MatchString(ref) {
+		return nil, wire.Invalid(`%q is no valid name of an image: "ddocker images" lists them`, ref)
+	}
 	size, err := strconv.ParseInt(query.Get("size"), 10, 64)
-	if err != nil || size <= 0 || !wire.Reference.MatchString(ref) || !wire.ImageID.MatchString(diffID) || !codeCommit.MatchString(commit) {
+	if err != nil || size <= 0 || ref == "" || !wire.ImageID.MatchString(diffID) || !codeCommit.MatchString(commit) {
 		return nil, wire.Invalid("a directory needs the name of an image, and the size and the SHA-256 digest of its layer; a commit must be a whole ID")
 	}
 	content := query.Get("content")

@@ -47,7 +47,7 @@ type planner struct {
 		Image  string
 		State  container.State
 		Config struct {
-			Env    []string
+			request.Program
 			Labels map[string]string
 		}
 		HostConfig      map[string]json.RawMessage
@@ -210,6 +210,12 @@ func (m *planner) resize() (resized bool, err error) {
 	now, _ = ledger.NewSize{NanoCPUs: r.NanoCPUs, Memory: r.Memory}.Resize(now)
 	if len(r.GPUs) == 0 && r.Type == "" {
 		now.GPUs, now.AllGPUs = was.GPUs, was.AllGPUs
+	} else {
+		there := now
+		there.Host = r.Host
+		if err := m.containers.CheckCUDAChoice(m.inspection.Config.FindKeptCUDAChoice(), &there); err != nil {
+			return false, err
+		}
 	}
 	if now.Ports = was.Ports; now.WantsGPUs() {
 		now.Requires = sched.ReadRequirements(m.inspection.Config.Env) // with the image's variables

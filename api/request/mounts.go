@@ -187,6 +187,9 @@ func (spec *Spec) DataPaths(socket string) []string {
 	return slices.DeleteFunc(spec.HostPaths(), func(source string) bool { return source == socket || BelowAny(source, systemPaths) })
 }
 
+// NamedHostReason returns the HostReason of a request that names its host, as with --node. All users may read it.
+func NamedHostReason(host string) string { return "the request names host " + host }
+
 // RestrictToHost restricts the request to one host. If it is restricted to another host already, the
 // refusal gives the reasons for both.
 func RestrictToHost(r *sched.Request, host, why string) error {

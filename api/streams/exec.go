@@ -88,6 +88,10 @@ func (a *Streams) createExec(w http.ResponseWriter, c *fleet.Call) error {
 	if err := request.CheckEnv(fields); err != nil {
 		return wire.Invalid("%s", err)
 	}
+	if err := a.checkCUDAChoice(c.Context(), t, fields); err != nil {
+		return err
+	}
+
 	answer := &wire.Recorder{Headers: w.Header()}
 	a.Send(answer, c.WithBody(fields), t.Node, t.Container)
 	var made struct{ ID string }
@@ -97,6 +101,22 @@ func (a *Streams) createExec(w http.ResponseWriter, c *fleet.Call) error {
 	w.WriteHeader(answer.Status)
 	w.Write(answer.Body.Bytes())
 	return nil
+}
+
+// checkCUDAChoice refuses a session that would see none of its container's GPUs.
+func (a *Streams) checkCUDAChoice(ctx context.Context, t ledger.Target, fields map[string]json.RawMessage) error {
+	var program request.Program
+	if t.Placement == nil || json.Unmarshal(wire.Raw(fields), &program) != nil { // the engine refuses a bad body
+		return nil
+	}
+	refusal := program.FindCUDAChoice(nil).CheckGrant(t.Placement.Grant.GPUs)
+
+	// A privileged container sees all GPUs of its host.
+	var in struct{ HostConfig struct{ Privileged bool } }
+	if refusal != nil && a.Inspect(ctx, t.Node, t.Container, &in) == nil && in.HostConfig.Privileged {
+		return nil
+	}
+	return refusal
 }
 
 // startExec starts an exec session. It reads the body here: what the client sends after it, on the

@@ -3,6 +3,7 @@ package why
 import (
 	"cmp"
 
+	"ddocker/api/request"
 	"ddocker/consensus/ledger"
 	"ddocker/sched"
 )
@@ -45,7 +46,10 @@ func isConfinement(x ledger.Exclusion, p *ledger.Placement) bool {
 
 // explainConfinement returns the reason of the hosts to which an existing container's files or volumes cannot come.
 func explainConfinement(l *ledger.Ledger, p *ledger.Placement) string {
-	if len(l.VolumesAway(p)) > 0 {
+	switch r := &p.Request; {
+	case r.HostReason == request.NamedHostReason(r.Host):
+		return r.HostReason
+	case len(l.VolumesAway(p)) > 0:
 		return "it cannot leave host " + l.Node(p.Node).Name
 	}
 	return "its files, volumes or networks are on host " + l.Node(p.Node).Name

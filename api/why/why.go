@@ -152,6 +152,8 @@ func (a *Explainer) explainStopped(l *ledger.Ledger, s *status.Status, now time.
 		return where + "."
 	case p.IsDoneJob():
 		return fmt.Sprintf(`It has finished, and its files are on host %s: "ddocker jobs fetch %s PATH" copies them.`, h.Name, p.Name)
+	case p.Job == nil && s.Has(protocol.ConditionOutOfMemory):
+		return fmt.Sprintf(`%s. Raise its limit with "ddocker update -m SIZE --memory-swap SIZE %s", and then start it with "ddocker start --wait %[2]s".`, where, p.Name)
 	case p.Job == nil:
 		return fmt.Sprintf(`%s. Start it with "ddocker start --wait %s".`, where, p.Name)
 	}
