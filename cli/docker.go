@@ -115,8 +115,17 @@ func addDocker(a *command.App, root *cobra.Command) {
 	container.GuardStop(a, all["kill"], "kill")
 	all["pull"].Args = cobra.MatchAll(all["pull"].Args, image.CheckRegistryName)
 	all["push"].Args = cobra.MatchAll(all["push"].Args, image.CheckRegistryName)
+	all["history"].Args = cobra.MatchAll(adviseOnPast, all["history"].Args)
 	all["pull"].Short = "Download an image from another host or a registry"
 	all["system"].Short = "Show disk usage, events and information, or remove unused data"
+}
+
+// adviseOnPast refuses a "history" without an image, which is mostly meant as a list of earlier work.
+func adviseOnPast(c *cobra.Command, args []string) error {
+	if len(args) > 0 {
+		return nil
+	}
+	return syntax.UsageError{Command: c, Code: 1, Message: "'ddocker history' requires an image, whose layers it lists.\n" + syntax.AdvicePast}
 }
 
 // extend adds to docker's commands what only a cluster can do.

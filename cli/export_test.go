@@ -5,4 +5,6 @@ const EverydayHelp = everydayHelp
 var (
 	CommandHelp = commandHelp
 	FitsHelp    = fitsHelp
+
+	ListClusterFlags = listClusterFlags
 )

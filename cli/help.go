@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
-	dockercommand "github.com/docker/cli/cli/command"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -30,7 +28,9 @@ See what is going on:
   ddocker jobs [JOB]               List jobs, or the members of one job
   ddocker queue                    List the queued containers
   ddocker why CONTAINER            Explain why a container is still queued
+  ddocker nodes                    List the hosts and their free resources
   ddocker nvidia-smi [HOST]        Show GPU usage
+  ddocker top                      Watch GPUs, containers and the queue
   ddocker whoami                   Show your role, GPU quota and what you use
   ddocker web                      Open the cluster in a browser
 
@@ -38,18 +38,19 @@ Work with a container:
   ddocker logs CONTAINER           Show its output
   ddocker exec CONTAINER           Open a shell in it
   ddocker forward CONTAINER        Reach its ports, such as Jupyter's, from here
-  ddocker inspect CONTAINER        Show its details
+  ddocker cp CONTAINER:PATH .      Copy files out of it, or into it
   ddocker stop CONTAINER           Stop it
   ddocker start CONTAINER          Start it again
   ddocker rm CONTAINER             Remove it
 
-Images:
+Images and data:
   ddocker images                   List images
   ddocker commit CONTAINER IMAGE   Save a container as an image
-  ddocker rmi IMAGE                Remove an image
+  ddocker dataset                  Keep data that any host can mount
 
 More:
   ddocker login ssh://HOST         Use the cluster from your laptop
+  ddocker setup FILE               Start a cluster on your lab's machines
   ddocker COMMAND --help           Show a command's options and examples
   ddocker help --all               List all commands, also for administrators
 `
@@ -121,37 +122,13 @@ func commandHelp(c *cobra.Command, all bool) string {
 		section("Global options", flagList(syntax.ShownFlags(c.InheritedFlags())))
 		return strings.Join(blocks, "\n\n") + "\n"
 	}
-	cluster, common, other := splitRunFlags(c)
-	section("Cluster options", flagList(cluster))
-	section("Common Docker options", flagList(common))
-	if all {
-		section("Other Docker options", flagList(other))
-		section("Global options", flagList(syntax.ShownFlags(c.InheritedFlags())))
-	} else {
-		blocks = append(blocks, fill(fmt.Sprintf("Run 'ddocker help --all %s' to see Docker's other options.", syntax.CommandWords(c))))
+	for _, group := range groupRunFlags(c, all) {
+		section(group.title, flagList(group.flags))
+	}
+	if !all {
+		blocks = append(blocks, fill(fmt.Sprintf("Run 'ddocker help --all %s' to see the rarer options, such as those for backups and failover, and Docker's others.", syntax.CommandWords(c))))
 	}
 	return strings.Join(blocks, "\n\n") + "\n"
-}
-
-// splitRunFlags sorts the flags of such a command: the resources and whatever docker's run lacks, the few of docker's
-// that everybody needs, and the rest.
-func splitRunFlags(c *cobra.Command) (cluster, common, other []*pflag.Flag) {
-	docker := dockerCommands(new(dockercommand.DockerCli))["run"].Flags()
-	everyday := []string{"detach", "env", "interactive", "name", "publish", "rm", "tty", "volume", "workdir"}
-	var resources []*pflag.Flag
-	for _, f := range syntax.ShownFlags(c.LocalFlags()) {
-		switch {
-		case f.Name == "gpus", f.Name == "cpus", f.Name == "memory":
-			resources = append(resources, f)
-		case docker.Lookup(f.Name) == nil:
-			cluster = append(cluster, f)
-		case slices.Contains(everyday, f.Name):
-			common = append(common, f)
-		default:
-			other = append(other, f)
-		}
-	}
-	return append(resources, cluster...), common, other
 }
 
 // commandList lists the subcommands of c that are in one group.

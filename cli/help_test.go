@@ -81,17 +81,25 @@ func TestEveryCommandIsExplainedWithin80Columns(t *testing.T) {
 	})
 }
 
-func TestTheClustersFlagsComeFirstAndDockersOnRequest(t *testing.T) {
+func TestFlagsAreGroupedByPurposeAndRareOnesComeOnRequest(t *testing.T) {
 	g := clitest.NewAgent(t)
-	order := regexp.MustCompile(`(?s)\nCluster options:\n.* --gpus .* --type .*\nCommon Docker options:\n.* --volume `)
+	order := regexp.MustCompile(`(?s)\nResources:\n.* --gpus .* --type .*\nCode and data:\n.* --volume `)
 	for _, command := range []string{"run", "create", "submit", "why", "container run", "container create"} {
 		short := g.Runs(t, "", strings.Fields(command+" --help")...).Stdout
-		if !order.MatchString(short) || strings.Contains(short, " --label ") || !strings.Contains(short, "'ddocker help --all "+command+"'") {
+		if !order.MatchString(short) || strings.Contains(short, " --label ") || strings.Contains(short, " --backup ") || !strings.Contains(short, "'ddocker help --all "+command+"'") {
 			t.Errorf("%s --help:\n%s", command, short)
 		}
 		long := g.Runs(t, "", strings.Fields("help --all "+command)...).Stdout
 		if !order.MatchString(long) || !strings.Contains(long, " --label ") || strings.Contains(long, "Windows only") {
 			t.Errorf("help --all %s:\n%s", command, long)
+		}
+
+		c, _, _ := clitest.WholeTree().Find(strings.Fields(command))
+		_, others, _ := strings.Cut(long, "\nOther Docker options:\n")
+		for _, f := range cli.ListClusterFlags(c) {
+			if strings.Contains(others, "  --"+f.Name+" ") {
+				t.Errorf("--%s of %s is in no group", f.Name, command)
+			}
 		}
 	}
 	g.Runs(t, "", "run", "--hostname").Wants(t, 125, "", "flag needs an argument: --hostname")

@@ -141,8 +141,7 @@ func (r *commandPage) writeCommand(c *cobra.Command) {
 // ownFlags returns the flags of c that docker's manual does not describe.
 func (r *commandPage) ownFlags(c *cobra.Command) []*pflag.Flag {
 	if syntax.HasRunFlags(c) {
-		cluster, _, _ := splitRunFlags(c)
-		return cluster
+		return listClusterFlags(c)
 	}
 	words := syntax.CommandWords(c)
 	borrowsFrom := map[string]string{"debug": "exec", "volume cp": "cp"}

@@ -165,16 +165,18 @@ func (c *Connection) OnContainerOrJob(ctx context.Context, name string, onContai
 	return onJob(&job)
 }
 
-// GangNamed returns the job with --nodes that has this name, if a request for a container of that name has failed
+// JobNamed returns the sweep or multi-node job that has this name, if a request for a container of that name has failed
 // with err because there is none. Otherwise it returns nil.
-func (c *Connection) GangNamed(ctx context.Context, name string, err error) *protocol.Job {
+func (c *Connection) JobNamed(ctx context.Context, name string, err error) *protocol.Job {
 	if !errdefs.IsNotFound(err) {
 		return nil
 	}
-	if job, err := c.Job(ctx, name); err == nil && job.Nodes > 0 {
-		return &job
+	job, err := c.Job(ctx, name)
+	hasOtherNames := slices.ContainsFunc(job.Members, func(m protocol.Member) bool { return m.Name != name })
+	if err != nil || !hasOtherNames {
+		return nil
 	}
-	return nil
+	return &job
 }
 
 // IsMember reports whether a container is known to belong to a job.

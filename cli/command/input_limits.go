@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -39,6 +40,9 @@ func (a *App) ReadLimited(file string, most int64) ([]byte, error) {
 // requestLimit is the size of the largest request that agents take, in bytes.
 const requestLimit = 4 << 20
 
+// quotedValue matches a variable whose value is in quotes, which a comment may follow.
+var quotedValue = regexp.MustCompile(`^([^=]+)=\s*(".*"|'.*')\s*(#.*)?$`)
+
 // ReadListFiles reads files of variables or labels, which may be pipes. Lookup finds the value for a bare name, and may be nil.
 func ReadListFiles(files []string, lookup func(name string) (string, bool)) (all []string, err error) {
 	for _, file := range files {
@@ -61,17 +65,24 @@ func ReadListFiles(files []string, lookup func(name string) (string, bool)) (all
 	return all, nil
 }
 
-// inlineListFiles moves the lines of the flag NAME-file in front of the values of the flag NAME, unless docker's own reader,
-// which has no limit, can safely read the files.
-func inlineListFiles(flags *pflag.FlagSet, name string, validate opts.ValidatorFctType, lookup func(string) (string, bool)) error {
-	mayBeTooLarge := func(file string) bool {
-		info, err := os.Stat(file) // docker reports the error
-		return err == nil && (!info.Mode().IsRegular() || info.Size() > requestLimit)
-	}
-	if !slices.ContainsFunc(flags.Lookup(name+"-file").Value.(*opts.ListOpts).GetSlice(), mayBeTooLarge) {
-		return nil
+// WarnOfQuotes warns of the lines of an --env-file whose values are in quotes, which a shell and compose would remove.
+func (a *App) WarnOfQuotes(lines []string) {
+	var names []string
+	for _, line := range lines {
+		if found := quotedValue.FindStringSubmatch(line); found != nil {
+			names = append(names, found[1])
+		}
 	}
 
+	const shown = 4
+	if len(names) > 0 {
+		a.Warn("--env-file keeps quotes as part of a value, like docker: remove those of " + console.JoinFew(shown, names) + " unless you mean them")
+	}
+}
+
+// inlineListFiles moves the lines of the flag NAME-file in front of the values of the flag NAME, and returns them. Docker's own
+// reader has no limit.
+func inlineListFiles(flags *pflag.FlagSet, name string, validate opts.ValidatorFctType, lookup func(string) (string, bool)) ([]string, error) {
 	take := func(flag string, validate opts.ValidatorFctType) []string {
 		list := flags.Lookup(flag).Value.(*opts.ListOpts)
 		values := list.GetSlice()
@@ -81,16 +92,16 @@ func inlineListFiles(flags *pflag.FlagSet, name string, validate opts.ValidatorF
 
 	lines, err := ReadListFiles(take(name+"-file", nil), lookup)
 	if err != nil {
-		return fmt.Errorf("--%s-file: %w", name, err)
+		return nil, fmt.Errorf("--%s-file: %w", name, err)
 	}
-	for _, line := range append(lines, take(name, validate)...) {
+	for _, line := range slices.Concat(lines, take(name, validate)) {
 		_ = flags.Lookup(name).Value.Set(line) // the names have been checked
 	}
-	return nil
+	return lines, nil
 }
 
 // ExpandFlags reads the files that docker's flags for a create name. It refuses what would expand to more than a request can hold.
-func ExpandFlags(flags *pflag.FlagSet) error {
+func (a *App) ExpandFlags(flags *pflag.FlagSet) error {
 	list := func(name string) []string { return flags.Lookup(name).Value.(*opts.ListOpts).GetSlice() }
 	const allPorts = 3 << 16 // of TCP, UDP and SCTP
 	ports := 0
@@ -103,7 +114,15 @@ func ExpandFlags(flags *pflag.FlagSet) error {
 	if ports > allPorts {
 		return fmt.Errorf("the ranges of --publish and --expose have %d ports, which is more than a container has: name fewer", ports)
 	}
-	return cmp.Or(inlineListFiles(flags, "env", opts.ValidateEnv, os.LookupEnv), inlineListFiles(flags, "label", opts.ValidateLabel, nil))
+
+	variables, err := inlineListFiles(flags, "env", opts.ValidateEnv, os.LookupEnv)
+	if err != nil {
+		return err
+	}
+	a.WarnOfQuotes(variables)
+
+	_, err = inlineListFiles(flags, "label", opts.ValidateLabel, nil)
+	return err
 }
 
 // ReadAtMost reads to the end, or fails with ErrTooLarge. Before that it holds no more than most bytes and one.

@@ -30,7 +30,7 @@ func (a *App) hintAtJob(text string) string {
 		return ""
 	}
 	next := fmt.Sprintf(`"ddocker jobs %s" lists them`, job.Name)
-	verbs := map[string]string{"rm": "rm", "stop": "stop", "kill": "stop", "wait": "wait", "start": "retry --stopped"}
+	verbs := map[string]string{"stop": "stop", "kill": "stop", "wait": "wait", "start": "retry --stopped"}
 	if verb := verbs[a.Command]; verb != "" {
 		next = fmt.Sprintf(`For the whole job, run "ddocker jobs %s %s"`, verb, job.Name)
 	}

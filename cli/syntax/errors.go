@@ -70,6 +70,9 @@ func Arguments(least, most int) cobra.PositionalArgs {
 // request.
 var reference = regexp.MustCompile(`^/?[a-zA-Z0-9][a-zA-Z0-9_.:@-]*(/[a-zA-Z0-9][a-zA-Z0-9_.:@-]*)*$`)
 
+// IsName reports whether a text can be the name or ID of a container or an image.
+func IsName(text string) bool { return reference.MatchString(text) }
+
 // Named checks the number of arguments, and that the first names of them (all if names is -1) are
 // valid names of containers or images.
 func Named(least, most, names int) cobra.PositionalArgs {

@@ -9,6 +9,9 @@ import (
 	"github.com/spf13/pflag"
 )
 
+// AdvicePast is for those who look for what has run.
+const AdvicePast = `"ddocker jobs -a" shows how jobs have ended, "ddocker ps -a" other containers, and "ddocker usage" GPU-hours.`
+
 // CommandGuess is what users of Slurm, kubectl or docker type, and how that is done here.
 type CommandGuess struct {
 	Typed  string // commands without the program's name, separated by commas
@@ -22,10 +25,20 @@ func CommandGuesses() []CommandGuess {
 		{"srun,salloc", `For an interactive session, use "ddocker run -it --gpus 1 --wait IMAGE". For a batch job, use "ddocker submit IMAGE COMMAND".`},
 		{"squeue,qstat,bjobs", `"ddocker queue" lists what is queued, "ddocker ps" what is running, and "ddocker jobs" the submitted jobs.`},
 		{"scancel,qdel,bkill,cancel,abort,queue cancel,queue rm,queue remove,queue delete,queue stop",
-			`To stop a container or a job, or to remove it from the queue, use "ddocker stop NAME".`},
+			`To stop a container or a job, or to remove it from the queue, use "ddocker stop NAME". "ddocker jobs stop --mine" stops all your jobs.`},
+		{"requeue,retry,rerun,resubmit", `"ddocker jobs retry JOB" queues failed members again, and "ddocker submit --like JOB" repeats a job.`},
+		{"hold,release,suspend,qhold,qrls", `To hold a job back, use "ddocker jobs stop JOB". "ddocker jobs retry --stopped JOB" queues it again.`},
+		{"qalter,scale,patch,extend,renew", `"ddocker jobs update" changes a job, "ddocker move" a container's GPUs, and "ddocker keep NAME 8h" postpones a preemption.`},
+		{"priority,nice,renice,prioritize", `There are no priorities. "ddocker queue first NAME" puts one of your containers ahead of your others.`},
+		{"reserve,reservation,book", `GPUs cannot be booked for a date. To queue for them, use "ddocker run --wait --gpus 1 IMAGE" or "ddocker submit".`},
+		{"module,conda,pip,venv", `Software comes with the image. Add Python packages with "ddocker run --packages requirements.txt IMAGE".`},
+		{"cordon,taint,disable,offline,maintenance", `To take a host out of service, use "ddocker node drain HOST".`},
+		{"undrain,uncordon,enable,online,resume", `To put a host back into service, use "ddocker node activate HOST".`},
 		{"sinfo,hosts,host,machines,servers,cluster,resources,free", `"ddocker nodes" lists the hosts and their free resources.`},
-		{"sacct,sreport,accounting", `"ddocker jobs" shows how jobs have ended, and "ddocker usage" shows GPU-hours.`},
-		{"sshare,sacctmgr,quota,limits,me,id", `"ddocker whoami" shows your role, your GPU quota and what you use, and "ddocker user ls" everybody's.`},
+		{"sacct,sreport,accounting,bhist,qacct,report", AdvicePast},
+		{"sshare,me,id", `"ddocker whoami" shows your role, your GPU quota and what you use, and "ddocker user ls" everybody's.`},
+		{"sacctmgr,quota,quotas,setquota,limit,limits,user quota,user set,config quota,config limit,config limits",
+			`"ddocker whoami" shows your GPU quota. Administrators set one with "ddocker user limit USER --gpus 2", or everybody's without USER.`},
 		{"sstat,seff", `"ddocker stats" shows the resources that containers use.`},
 		{"sattach,tail,output", `To follow a container's output, use "ddocker logs -f NAME".`},
 		{"scontrol,describe,show,sprio", `"ddocker inspect NAME" shows a container's details, and "ddocker why NAME" explains why it is queued.`},
@@ -41,7 +54,7 @@ func CommandGuesses() []CommandGuess {
 		{"compose,up,down,buildx", `Run "ddocker context install" once. After that, "docker compose" and docker's other plug-ins use the cluster.`},
 		{"swarm,stack,service,init,join,install,upgrade", `Administrators create, extend and upgrade a cluster with "ddocker setup".`},
 		{"secret,secrets", `To pass a secret to a container, use "ddocker run --secret NAME".`},
-		{"types,settings", `"ddocker config show" prints the cluster's service types and other settings.`},
+		{"types,settings,set,configure", `"ddocker config show" prints the cluster's service types and other settings, and "ddocker config set NAME VALUE" changes one.`},
 		{"all,commands", `"ddocker help --all" lists all commands.`},
 	}
 }
@@ -97,31 +110,55 @@ func meantCommands(c *cobra.Command, typed string) (meant []string) {
 // FlagGuess is a flag of another tool, and how its purpose is served here.
 type FlagGuess struct {
 	Typed  string // separated by spaces
-	Beside string // the advice is for commands that have this flag
+	Beside string // the advice is for commands that have this flag, or for the command with this path
 	Advice string
+}
+
+// IsFor reports whether the advice is meant for this command.
+func (g FlagGuess) IsFor(c *cobra.Command) bool {
+	return c.Flags().Lookup(g.Beside) != nil || c.CommandPath() == g.Beside
 }
 
 // FlagGuesses returns the flags of other tools that get advice.
 func FlagGuesses() []FlagGuess {
-	const starts = "entrypoint" // the commands that start containers
+	const (
+		starts    = "entrypoint" // the commands that start containers
+		stopAll   = `To stop all your jobs, use "ddocker jobs stop --mine". "ddocker ps --mine" lists your other containers.`
+		removeAll = `"ddocker jobs prune --dry-run" and "ddocker container prune --dry-run" list what has ended, and remove it without that option.`
+	)
 	return []FlagGuess{
 		{"--gpu --gres -G --gpus-per-node --gpus-per-task --num-gpus --constraint -C", "gpus", "Ask for GPUs with --gpus 2, or for a model with --gpus 2:A100."},
+		{"--gpu-memory --gpu-mem --gpumem --gpu-ram --vram --min-vram --min-gpu-memory", "gpus",
+			"Ask for a GPU with 20 GB or more with --gpus 1,mem=20g, or for a part of one with --gpus 1,share=8g."},
+		{"--gpu-type --gpu-model --model --accelerator", "gpus", `Ask for a model with --gpus 1:A100. "ddocker nodes" lists the models.`},
+		{"--gpu-id --gpu-ids --gpu-index --devices --cuda --nv --nvidia", "gpus", "Ask for a number of GPUs with --gpus 2. The cluster chooses free ones, which are 0 and 1 in the container."},
+		{"--limits --requests --resources", "gpus", "Ask for resources with --gpus 1 --cpus 4 --memory 16g."},
 		{"--mem --mem-per-cpu --mem-per-gpu --ram", "memory", "Ask for memory with --memory 16g."},
 		{"--cpu --cores --cpus-per-task --cpus-per-gpu --num-cpus", "cpus", "Ask for CPU cores with --cpus 4."},
-		{"--array --sweep", starts, `For a sweep, use "ddocker submit --each seed=1..5", and write {seed} in the command.`},
+		{"--array --sweep --replicas --completions", starts, `For a sweep, use "ddocker submit --each seed=1..5", and write {seed} in the command.`},
 		{"-N --nnodes --num-nodes --ntasks --ntasks-per-node", starts, `For a job on several hosts, use "ddocker submit --nodes 2".`},
 		{"--dependency --depends-on", starts, `To start a job when another is done, use "ddocker submit --after JOB".`},
 		{"--requeue --retry", starts, `To restart a job that fails, use "ddocker submit --retries 3".`},
 		{"--job-name -J", "name", "Set the name with --name NAME."},
-		{"--nodelist --exclude -x --machine --on", "node", "Choose the host with --node HOST, or allow several with --node HOST1,HOST2."},
-		{"--partition --qos --account -A", starts, "The cluster has one queue, without partitions or accounts. Choose hardware with --gpus 1:MODEL or --type."},
-		{"--walltime --time-limit --timeout", "time", "Set the time limit with --time 8h."},
+		{"--nodelist --exclude -x --machine --on --node-selector --node-name", "node", "Choose the host with --node HOST, or allow several with --node HOST1,HOST2."},
+		{"--partition --qos --account -A --namespace", starts, "The cluster has one queue, without partitions or accounts. Choose hardware with --gpus 1:MODEL or --type."},
+		{"--walltime --time-limit --timeout --max-time --deadline", starts,
+			`For a hard limit, use "ddocker submit --time-limit 8h". The option --time is only an estimate for the queue.`},
 		{"--preemptible --spot", "spare", "To use free resources until somebody else needs them, add --spare."},
 		{"--reschedule --ha --high-availability", "failover", "To start the container on another host when its machine dies, add --failover."},
 		{"--queue", "wait", "To queue until resources are free, add --wait."},
 		{"--output -o --error", starts, `Output goes to the container's log: read it with "ddocker logs NAME".`},
 		{"--mail-user --mail-type", starts, `The cluster sends no mail. It shows notices after your commands and in "ddocker web".`},
-		{"--exclusive --begin --signal --nice --priority --reservation", starts, "That option of Slurm has no counterpart here: see docs/use/slurm.md."},
+		{"--begin --at --delay --start-time --schedule --reservation", starts,
+			`Nothing can be queued for a later time: run the command from at or cron. To start after another job, use "ddocker submit --after JOB".`},
+		{"--exclusive", starts, "Your GPUs and whole cores are yours alone. For all GPUs of a host, use --gpus all."},
+		{"--signal", starts, "Before a stop, the program gets SIGTERM. Change the signal with --stop-signal, and its time with --stop-timeout SECONDS."},
+		{"--nice --priority", starts, `There are no priorities. --spare gives way to others, and "ddocker queue first NAME" orders your own containers.`},
+		{"--all -a --mine --me --user -u", "ddocker stop", stopAll},
+		{"--all -a --mine --me --user -u", "ddocker kill", stopAll},
+		{"--all -a --me --user -u", "ddocker jobs stop", stopAll},
+		{"--all -a --mine", "ddocker rm", removeAll},
+		{"--all -a --mine", "ddocker jobs rm", removeAll},
 		{"--wrap --command --cmd", starts, "Write the image after the options, and the command after the image."},
 		{"--chdir -D", "workdir", "Set the working directory with --workdir DIRECTORY."},
 		{"--export", "env", "Pass a variable with --env NAME=VALUE, or with --env NAME."},
@@ -144,7 +181,7 @@ func adviseFlag(c *cobra.Command, unknown *pflag.NotExistError) string {
 	spellings := []string{"--" + name, "-" + unknown.GetSpecifiedName()}
 	for _, typed := range spellings {
 		for _, guess := range FlagGuesses() {
-			if c.Flags().Lookup(guess.Beside) != nil && slices.Contains(strings.Fields(guess.Typed), typed) {
+			if guess.IsFor(c) && slices.Contains(strings.Fields(guess.Typed), typed) {
 				return guess.Advice
 			}
 		}

@@ -23,7 +23,7 @@ func TestAdviceIsForWhatIsMissingAndNamesWhatExists(t *testing.T) {
 	for _, guess := range syntax.FlagGuesses() {
 		clitest.WantRealCommands(t, root, guess.Advice)
 		applies := false
-		syntax.Visit(root, func(c *cobra.Command) { applies = applies || c.Flag(guess.Beside) != nil })
+		syntax.Visit(root, func(c *cobra.Command) { applies = applies || c.Flag(guess.Beside) != nil || guess.IsFor(c) })
 		if !applies {
 			t.Errorf("no command has --%s", guess.Beside)
 		}

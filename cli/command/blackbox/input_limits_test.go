@@ -48,7 +48,7 @@ func TestVariablesFromAPipeComeBeforeTheTypedOnes(t *testing.T) {
 	}
 	require.NoError(t, flags.Parse([]string{"--env=A=typed", fmt.Sprint("--env-file=/dev/fd/", out.Fd())}))
 
-	err = command.ExpandFlags(flags)
+	err = new(command.App).ExpandFlags(flags)
 	if got := flags.Lookup("env").Value.String(); err != nil || got != "[A=piped B=2 A=typed]" {
 		t.Errorf("the variables are %s, and the error is %v", got, err)
 	}

@@ -150,7 +150,7 @@ func TestFailoverTakesItsDelayAfterAnEqualsSign(t *testing.T) {
 			t.Errorf("%s asked:\n%s", start, asked)
 		}
 	}
-	if help := clitest.NewStartCluster(t).Types(t, "run --help").Stdout; !strings.Contains(help, "--failover[=DELAY]") {
+	if help := clitest.NewStartCluster(t).Types(t, "help --all run").Stdout; !strings.Contains(help, "--failover[=DELAY]") {
 		t.Errorf("the help says:\n%s", help)
 	}
 	clitest.NewStartCluster(t).Types(t, "submit --dry-run --failover 5m img").Wants(t, 125, "", "write --failover=5m")

@@ -13,11 +13,14 @@ import (
 	"strings"
 
 	"github.com/containerd/errdefs"
+	names "github.com/distribution/reference"
 	"github.com/spf13/cobra"
 
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
 	"ddocker/cli/command/image"
+	"ddocker/cli/syntax"
+	"ddocker/protocol"
 )
 
 var (
@@ -87,8 +90,26 @@ func (o *CreateOptions) checkImageNamed(ctx context.Context, c *cobra.Command, c
 	return fmt.Errorf("%w. If you do mean an image, write %s:latest", forgotten, o.Image)
 }
 
-// CheckNames refuses a forgotten image and an unknown host, and warns of --host in the place of --node. It adds the tag to the
-// name of a commit.
+// checkImageName refuses a word that no image can have as its name, unless [CreateOptions.checkImageNamed] or submit knows more about it.
+func (o *CreateOptions) checkImageName(c *cobra.Command) error {
+	isSweep := c.Flags().Changed("each") || c.Flags().Changed("runs")
+	hasPlaceholder := isSweep && strings.Contains(o.Image, "{")
+	_, invalid := names.ParseAnyReference(o.Image)
+	if invalid == nil || o.Image == "" || syntax.IsName(o.Image) || noImage.MatchString(o.Image) || hasPlaceholder {
+		return nil
+	}
+
+	advice := `"ddocker images" lists the cluster's images`
+	if name, _, assigns := strings.Cut(o.Image, "="); assigns && c.Flags().Changed("each") {
+		advice = fmt.Sprintf("give each list one --each, without braces, which the shell expands: --each %[1]s=1..3 or --each %[1]s=a,b", name)
+	} else if assigns {
+		advice = fmt.Sprintf("to set a variable, write -e %s=VALUE before the image", name)
+	}
+	return fmt.Errorf("%q stands in the place of the image, and is no valid name of one: %s", o.Image, advice)
+}
+
+// CheckNames refuses a forgotten or invalid image and an unknown host, and warns of flags that are easily mistaken for others. It adds
+// the tag to the name of a commit.
 func CheckNames(a *command.App, c *cobra.Command, o *CreateOptions) error {
 	if c.Flags().Changed("node") && len(o.Hosts) == 0 { // mostly from a variable that was not set
 		return errors.New(`--node is empty: name a host, as "ddocker nodes" lists them`)
@@ -96,7 +117,13 @@ func CheckNames(a *command.App, c *cobra.Command, o *CreateOptions) error {
 	if err := checkFailover(a, c, o); err != nil {
 		return err
 	}
+	if err := o.checkImageName(c); err != nil {
+		return err
+	}
 	warnOfHostFlag(a, c)
+	warnOfZeroGPUs(a, c, o)
+	tellOfEstimate(a, c, o)
+
 	cluster, err := a.Connect()
 	if err == nil {
 		err = o.checkImageNamed(c.Context(), c, cluster)
@@ -122,6 +149,21 @@ func warnOfHostFlag(a *command.App, c *cobra.Command) {
 	}
 }
 
+// warnOfZeroGPUs warns of --gpus 0, which many mean as the first GPU. It is no error, because scripts compute the number.
+func warnOfZeroGPUs(a *command.App, c *cobra.Command, o *CreateOptions) {
+	if gpus, is := c.Flag("gpus").Value.(*gpuFlag); is && gpus.isZero && o.Earlier == nil {
+		a.Warn("--gpus 0 gives the container no GPU, because the value is a number of GPUs and not an index. For one GPU, use --gpus 1")
+	}
+}
+
+// tellOfEstimate says that --time ends nothing, unlike the flag of that name in Slurm.
+func tellOfEstimate(a *command.App, c *cobra.Command, o *CreateOptions) {
+	if _, invalid := protocol.ParseTime(o.Time); invalid != nil || isSet(c, "quiet") || c.Flags().Changed("time-limit") {
+		return
+	}
+	fmt.Fprintf(a.Stderr, "--time is an estimate: after %[1]s the container goes on, unless it is preempted. For a hard limit, use \"ddocker submit --time-limit %[1]s IMAGE COMMAND\".\n", o.Time)
+}
+
 // WarnOfSlurmHabits warns of sbatch's short flags, which docker reads as something else, and of #SBATCH lines.
 func WarnOfSlurmHabits(a *command.App, c *cobra.Command, o *CreateOptions) {
 	const fewestShares = 128 // docker's default weight is 1024
@@ -130,11 +172,7 @@ func WarnOfSlurmHabits(a *command.App, c *cobra.Command, o *CreateOptions) {
 		a.Warn(fmt.Sprintf("-c is docker's --cpu-shares, and reserves no cores. For cores, use --cpus %d", n))
 	}
 	if flags.Changed("tty") && wallTime.MatchString(o.Image) {
-		limit := "--time"
-		if flags.Lookup("time-limit") != nil {
-			limit = "--time-limit"
-		}
-		a.Warn(fmt.Sprintf("-t is docker's --tty. For a time limit, use %[1]s, as in %[1]s 2h", limit))
+		a.Warn("-t is docker's --tty. For a time limit, use --time-limit, as in --time-limit 2h")
 	}
 	if ports := flags.Lookup("publish").Value.String(); flags.Changed("publish") && !strings.ContainsAny(ports, "0123456789") {
 		a.Warn("-p is docker's --publish. The cluster has no partitions: choose hardware with --gpus 1:MODEL or --type")

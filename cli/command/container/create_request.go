@@ -52,7 +52,7 @@ func AddCreateFlags(a *command.App, c *cobra.Command, o *CreateOptions) {
 // ReadFlags completes o from docker's flags. It does not ask the cluster.
 func ReadFlags(ctx context.Context, a *command.App, o *CreateOptions) (err error) {
 	d := o.Docker
-	if err := command.ExpandFlags(d.create.Flags()); err != nil {
+	if err := a.ExpandFlags(d.create.Flags()); err != nil {
 		return err
 	}
 	if err := errors.Join(o.checkPorts(), setData(d.create.Flags(), o.data), setSecrets(a, d.create.Flags(), o.secrets)); err != nil {

@@ -64,9 +64,12 @@ func runDebug(ctx context.Context, a *command.App, o *execOptions, size protocol
 		argv = []string{"/bin/sh", "-c", anyShell}
 	}
 	o.interactive, o.tty = true, o.tty || console.IsTerminal(a.Stdin) && console.IsTerminal(a.Stdout)
-	if _, err := execConfig(a, o, argv); err != nil { // before the files are copied
+	config, err := execConfig(a, o, argv) // before the files are copied
+	if err != nil {
 		return err
 	}
+	o.env, o.envFiles = config.Env, nil // a pipe can be read only once
+
 	cluster, err := a.Connect()
 	if err == nil {
 		name, err = findDebugged(ctx, cluster, name)

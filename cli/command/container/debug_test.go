@@ -52,7 +52,7 @@ func TestDebugAndExecSayWhatToType(t *testing.T) {
 		w.Header().Set(protocol.HeaderRefusal, string(protocol.KindFull))
 		http.Error(w, "h1 has no free GPU", http.StatusServiceUnavailable)
 	})
-	g.Runs(t, "", "exec", "lr-1", "ls").Wants(t, 1, "", `"ddocker debug lr-1"`)
+	g.Runs(t, "", "exec", "lr-1", "ls").Wants(t, 125, "", `"ddocker debug lr-1"`)
 	g.Runs(t, "", "debug", "lr").Wants(t, 125, "", "job lr has 2 failed members")
 	g.Runs(t, "", "debug", "lr-1").Wants(t, 125, "", "h1 has no free GPU", "ddocker debug --gpus 0")
 }

@@ -74,11 +74,11 @@ func runExec(ctx context.Context, a *command.App, o *execOptions, name string, a
 	}
 	cluster, err := a.Connect()
 	if err != nil {
-		return err
+		return command.Refused(err)
 	}
 	id, err := createExec(ctx, cluster, name, config)
 	if err != nil {
-		return adviseDebug(ctx, cluster, name, err) // like docker: exec ends with 1 here, run with 125
+		return command.Refused(adviseDebug(ctx, cluster, name, err))
 	}
 	if o.detach {
 		return command.Refused(startExec(ctx, cluster, id, config.Tty))
@@ -129,6 +129,8 @@ func environment(a *command.App, files, settings []string) ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read --env-file: %w", err)
 	}
+	a.WarnOfQuotes(env)
+
 	for _, setting := range settings {
 		name, _, given := strings.Cut(setting, "=")
 		if name == "" {

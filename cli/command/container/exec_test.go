@@ -58,7 +58,7 @@ func TestExecSendsItsFlags(t *testing.T) {
 func TestExecRefusals(t *testing.T) {
 	g := clitest.NewAgent(t)
 	g.Answers("POST /containers/nosuch/exec", http.StatusNotFound, `{"message":"No such container: nosuch"}`)
-	g.Runs(t, "", "exec", "nosuch", "ls").Wants(t, 1, "", "Error: No such container: nosuch\n")
+	g.Runs(t, "", "exec", "nosuch", "ls").Wants(t, 125, "", "Error: No such container: nosuch\n")
 	g.Runs(t, "", "exec", "-it", "abc", "ls").Wants(t, 1, "", "Error: the input device is not a TTY")
 	g.Runs(t, "", "exec", "--detach-keys", "ctrl-", "abc", "ls").Wants(t, 125, "", "Error: understand --detach-keys")
 	g.Runs(t, "", "exec", "-e", "=x", "abc", "ls").Wants(t, 125, "", "Error: invalid environment variable: =x")

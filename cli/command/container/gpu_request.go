@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,7 +20,14 @@ import (
 	"ddocker/protocol/bytesize"
 )
 
-const gpusUsage = "Number of GPUs, such as 2 or all. Also 2:A100, '1,mem>=20g', 1,mig=3g.40gb, MODEL,MODEL or device=UUID. 1,share=8g is a part of one GPU"
+const gpusUsage = "Number of GPUs, such as 2 or all. Also 2:A100, 1,mem=20g (or more), 1,mig=3g.40gb, MODEL,MODEL or device=UUID. 1,share=8g is a part of one GPU"
+
+var (
+	// indexList matches several GPUs by their indices, as other programs take them.
+	indexList = regexp.MustCompile(`^[\['(]?\d\d?([,; -]+\d\d?)+[\]')]?$`)
+	// bareMemory matches the key mem without its equals sign.
+	bareMemory = regexp.MustCompile(`^mem($|[ >:])`)
+)
 
 // GpuRequest is one of docker's device requests. The conditions by which the cluster chooses the
 // GPUs are among its options.
@@ -51,6 +59,9 @@ func ParseGPUs(text string) ([]GpuRequest, error) {
 			return nil, errors.New("the value has an empty part between its commas")
 		}
 		key, value, ok := strings.Cut(field, "=")
+		if !ok && bareMemory.MatchString(field) {
+			return nil, errors.New(`write mem=20g for a GPU with 20g or more. If you typed mem>=20g without quotes, the shell has made a file named "=20g"`)
+		}
 		if !ok {
 			bare = append(bare, field)
 			continue
@@ -79,7 +90,7 @@ func (r *GpuRequest) set(key, value, field string) (err error) {
 		r.Options[key] = value
 	case "mem":
 		if n, err := bytesize.ParseMemory(value); err != nil || n <= 0 {
-			return fmt.Errorf("invalid memory (%s): write a size such as mem>=20g", value)
+			return fmt.Errorf("invalid memory (%s): write a size such as mem=20g", value)
 		}
 		r.Options[key] = strings.TrimRight(value, "iI") // the hash of a stored job has 20Gi as 20G
 	case "device":
@@ -114,6 +125,8 @@ func (r *GpuRequest) counted(bare []string, counted bool) ([]GpuRequest, error) 
 		return nil, errors.New("gpu request key 'count' can be specified only once")
 	case len(r.Devices) > 0 && (len(bare) > 0 || counted):
 		return nil, fmt.Errorf("a number of GPUs and device=ID exclude each other: write %q for several devices", "device="+strings.Join(append(slices.Clone(r.Devices), bare...), ";"))
+	case indexList.MatchString(strings.Join(bare, ",")):
+		return nil, errors.New("--gpus takes a number of GPUs, not their indices, because the cluster chooses free ones: for two GPUs, write --gpus 2. In the container they are 0 and 1")
 	case len(bare) == 0:
 		if !counted && len(r.Devices) == 0 {
 			r.Count = 1
@@ -207,14 +220,19 @@ func (r *GpuRequest) Device() container.DeviceRequest {
 }
 
 // gpuFlag adds this program's forms to docker's own --gpus flag.
-type gpuFlag struct{ pflag.Value }
+type gpuFlag struct {
+	pflag.Value
+	isZero bool // the last value asks for no GPU
+}
 
 // Set parses text and passes the requests on to docker's flag in docker's form.
-func (f gpuFlag) Set(text string) error {
+func (f *gpuFlag) Set(text string) error {
 	requests, err := ParseGPUs(text)
 	if err != nil {
 		return err
 	}
+	f.isZero = len(requests) == 1 && requests[0].Count == 0 && len(requests[0].Devices) == 0
+
 	for i := range requests {
 		if err := f.Value.Set(requests[i].docker()); err != nil {
 			return err
@@ -226,6 +244,6 @@ func (f gpuFlag) Set(text string) error {
 // ExtendGPUs lets a command of docker's accept this program's forms of --gpus.
 func ExtendGPUs(c *cobra.Command) {
 	if f := c.Flags().Lookup("gpus"); f != nil {
-		f.Value, f.Usage = gpuFlag{f.Value}, gpusUsage
+		f.Value, f.Usage = &gpuFlag{Value: f.Value}, gpusUsage
 	}
 }

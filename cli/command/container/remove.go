@@ -31,7 +31,7 @@ func NewRm(a *command.App) *cobra.Command {
 			"If its machine is down, the container is given up: its name and ports are free at once,\n" +
 			"and its backup is kept. When the host is back, the container is there as NAME-on-HOST,\n" +
 			"stopped and with its files.\n\n" +
-			"To remove a sweep with all its members, use \"ddocker jobs rm\".",
+			"With the name of a job, remove all its members.",
 		Example:           "  ddocker rm NAME\n  ddocker rm -f NAME",
 		Args:              syntax.Named(1, -1, -1),
 		ValidArgsFunction: completion.Names(a, 0, completion.ContainerNames),
@@ -95,8 +95,10 @@ func runRm(a *command.App, c *cobra.Command, names []string) error {
 		var head apiclient.AnswerHead
 		err := cluster.Remove(head.Record(ctx), name, o)
 		a.PassWarning(head.Header)
-		if job := cluster.GangNamed(ctx, name, err); job != nil {
-			err = cluster.RemoveJob(ctx, job, o)
+		if job := cluster.JobNamed(ctx, name, err); job != nil {
+			if err = cluster.CheckJobRemoval(ctx, job, o.Force); err == nil {
+				err = cluster.RemoveJob(ctx, job, o)
+			}
 		}
 		if o.Force && errdefs.IsNotFound(err) {
 			a.Complain(err) // not a failure: the container is gone
@@ -147,11 +149,11 @@ func stopAndRemove(a *command.App, c *cobra.Command, cluster *apiclient.Connecti
 	})
 }
 
-// plannedRemoval is the removal of a container or a gang, with its plan or the refusal of that.
+// plannedRemoval is the removal of a container or a job, with its plan or the refusal of that.
 type plannedRemoval struct {
 	path  string
 	query url.Values
-	gang  *protocol.Job
+	job   *protocol.Job
 	plan  protocol.Plan
 	err   error
 }
@@ -163,8 +165,10 @@ func planRemoval(ctx context.Context, cluster *apiclient.Connection, c *cobra.Co
 	}
 
 	r.plan, r.err = cluster.PlanOne(ctx, http.MethodDelete, r.path, r.query)
-	if r.gang = cluster.GangNamed(ctx, name, r.err); r.gang != nil {
-		r.plan, r.err = cluster.PlanJobRemoval(ctx, r.gang)
+	if r.job = cluster.JobNamed(ctx, name, r.err); r.job != nil {
+		if r.err = cluster.CheckJobRemoval(ctx, r.job, isSet(c, "force")); r.err == nil {
+			r.plan, r.err = cluster.PlanJobRemoval(ctx, r.job)
+		}
 	}
 	WarnOfVolumes(c, &r.plan)
 	return r
@@ -183,8 +187,8 @@ func (r *plannedRemoval) send(ctx context.Context, cluster *apiclient.Connection
 	}
 
 	switch {
-	case r.gang != nil:
-		return cluster.RemoveJob(ctx, r.gang, o)
+	case r.job != nil:
+		return cluster.RemoveJob(ctx, r.job, o)
 	case !isLive:
 		return cluster.Delete(ctx, r.path, apiclient.Sealed(r.query, &r.plan))
 	}

@@ -50,7 +50,7 @@ type quietKey struct{}
 // prepareRun turns the cluster's flags into docker's.
 func prepareRun(a *command.App, c *cobra.Command, o *CreateOptions) error {
 	flags := c.Flags()
-	if err := command.ExpandFlags(flags); err != nil {
+	if err := a.ExpandFlags(flags); err != nil {
 		return err
 	}
 	if err := errors.Join(o.checkPorts(), setData(flags, o.data), setSecrets(a, flags, o.secrets)); err != nil {
@@ -145,7 +145,7 @@ func (c *lineClient) ExecCreate(ctx context.Context, id string, o client.ExecCre
 	if err == nil && o.AttachStdout {
 		noteJoined(c.a, id)
 	}
-	return created, err
+	return created, command.Refused(err)
 }
 
 // ContainerWait returns no result for a container that was left in the queue.

@@ -27,7 +27,7 @@ type Patience struct {
 // patienceFlags adds the flags that say whether a container waits, how long it needs, and whether it can be stopped.
 func (p *Patience) patienceFlags(c *cobra.Command) {
 	c.Flags().BoolVar(&p.Wait, "wait", false, "Join the queue if there are not enough free resources")
-	c.Flags().StringVar(&p.Time, "time", "", "Time `LIMIT`, such as 8h or 3d. Short runs may start sooner; past the limit, the container can be preempted")
+	c.Flags().StringVar(&p.Time, "time", "", "Expected `TIME`, such as 8h, which is no hard limit. Short runs may start sooner; after it, the container can be preempted")
 	c.Flags().BoolVar(&p.spare, "spare", false, "Run outside your GPU quota, but be preempted and requeued when others need the resources")
 }
 

@@ -66,7 +66,55 @@ func newJobsStop(a *command.App) *cobra.Command {
 		return nil
 	})
 	c.Flags().IntVarP(&seconds, "timeout", "t", 0, "Seconds to wait before killing a member (default: its --stop-timeout, or your grace period)")
+	addMine(a, c)
 	return c
+}
+
+// addMine lets --mine stand for the names of all the caller's jobs that are queued or running.
+func addMine(a *command.App, c *cobra.Command) {
+	mine := c.Flags().Bool("mine", false, "Stop all your queued and running jobs, in place of names")
+	checkNames, run := c.Args, c.RunE
+	c.Args = func(c *cobra.Command, names []string) error {
+		switch {
+		case !*mine:
+			return checkNames(c, names)
+		case len(names) > 0:
+			return syntax.UsageError{Command: c, Code: 1, Message: "write either --mine or names of jobs"}
+		}
+		return nil
+	}
+
+	c.RunE = func(c *cobra.Command, names []string) (err error) {
+		if *mine {
+			if names, err = listOwnActiveJobs(c.Context(), a); err != nil {
+				return err
+			}
+		}
+		if len(names) == 0 {
+			fmt.Fprintln(a.Stderr, "You have no queued or running jobs.")
+		}
+		return run(c, names)
+	}
+}
+
+// listOwnActiveJobs returns the newest job first, so that none starts in the place of an older one that has just been stopped.
+func listOwnActiveJobs(ctx context.Context, a *command.App) (names []string, err error) {
+	cluster, err := a.Connect()
+	if err != nil {
+		return nil, err
+	}
+	var me protocol.Account
+	if err := cluster.Get(ctx, protocol.PathAccount, nil, &me); err != nil {
+		return nil, err
+	}
+
+	jobs, err := cluster.Jobs(ctx, protocol.JobQuery{Owner: me.User, Live: true})
+	for _, job := range slices.Backward(jobs) {
+		if job.User == me.User && job.IsActive() {
+			names = append(names, job.Name)
+		}
+	}
+	return names, err
 }
 
 func newJobsRm(a *command.App) *cobra.Command {
@@ -160,15 +208,10 @@ func askAboutUnfinished(a *command.App, c *cobra.Command, names []string) (shown
 
 // checkRemoval returns why "jobs rm" refuses a job, or nil.
 func checkRemoval(ctx context.Context, cluster *apiclient.Connection, job *protocol.Job, force bool) error {
-	switch {
-	case isPart(ctx, cluster, job):
+	if isPart(ctx, cluster, job) {
 		return fmt.Errorf(`%s is a member of job %s: remove it with "ddocker rm %[1]s", or the whole job with "ddocker jobs rm %[2]s"`, job.Members[0].Name, job.Name)
-	case !force && job.IsActive():
-		return fmt.Errorf(`job %[1]s has queued or running members, so nothing was removed: stop them first with "ddocker jobs stop %[1]s"`, job.Name)
-	case !force && job.HasUncollectedOutput():
-		return fmt.Errorf(`the output of job %[1]s has not been collected, so only --force removes the job: see "ddocker jobs %[1]s"`, job.Name)
 	}
-	return checkHosts(ctx, cluster, job)
+	return cluster.CheckJobRemoval(ctx, job, force)
 }
 
 // orJobOfThatName is for a subcommand that is younger than jobs, so that a job may have its name. Without arguments, the

@@ -49,7 +49,7 @@ func NewJobs(a *command.App) *cobra.Command {
 		Short: "List jobs, or their members",
 		Long: "List the jobs of \"ddocker submit\": how many of their members are queued, running, done\n" +
 			"and failed, and why. \"ddocker jobs NAME\" lists the members of one or more jobs with their values.\n\n" +
-			"Members are containers, so every command for containers works on them. logs, why and stop\n" +
+			"Members are containers, so every command for containers works on them. logs, why, stop and rm\n" +
 			"also take the name of a whole job.\n\n" +
 			"--results compares the members of all named jobs: what differs between them, and their last\n" +
 			"lines. If a program ends by printing JSON or a dict, such as {\"loss\": 0.31}, its numbers are\n" +
@@ -110,7 +110,9 @@ func runJobs(a *command.App, c *cobra.Command, o *jobsOptions, args []string) er
 		case !errdefs.IsNotFound(err):
 		case isListWord(args[0]):
 			return listJobs(ctx, a, cluster, o)
-		case args[0] == "logs", args[0] == "cancel":
+		case args[0] == "cancel":
+			return syntax.UsageError{Command: c, Code: 1, Message: `name a job: ddocker jobs cancel NAME. To stop all your jobs, use "ddocker jobs stop --mine"`}
+		case args[0] == "logs":
 			return syntax.UsageError{Command: c, Code: 1, Message: "name a job: ddocker jobs " + args[0] + " NAME"}
 		}
 		return err

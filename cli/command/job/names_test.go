@@ -72,7 +72,7 @@ func TestTheNamesOfSweepsAndMembersLeadSomewhere(t *testing.T) {
 		{"stop both", 0, "both\n", []string{"POST /containers/both/stop"}},
 		{"jobs cancel lr", 0, "lr\n", stops},
 		{"jobs cancel lr --mine", 125, "takes no options", nil},
-		{"rm lr", 1, `For the whole job, run "ddocker jobs rm lr".`, []string{"DELETE /containers/lr"}},
+		{"rm lr", 1, `nothing was removed: stop them first with "ddocker jobs stop lr"`, []string{"DELETE /containers/lr"}},
 		{"kill lr", 1, `"ddocker jobs stop lr"`, []string{"POST /containers/lr/kill"}},
 		{"cp lr:/x rm", 1, `"ddocker jobs lr" lists them`, nil},
 		{"diff lr", 1, "lr is a job. Name one of its members, such as lr-1.", nil},

@@ -106,7 +106,7 @@ func newSubmit(a *command.App, o *submitOptions) *cobra.Command {
 	f.BoolVar(&o.keepCredentials, "keep-credentials", false, "Keep credentials in the output")
 	f.UintVar(&o.retries, "retries", 0, "Restart a failed member up to `N` times")
 	f.UintVar(&o.parallel, "parallel", 0, "Run at most `N` members at once")
-	f.StringVar(&o.timeLimit, "time-limit", "", "Stop and fail a member after this `TIME`, such as 12h")
+	f.StringVar(&o.timeLimit, "time-limit", "", "Hard limit: stop and fail a member after this `TIME`, such as 12h")
 	o.nodesFlags.addFlags(f)
 	f.BoolVar(&o.rerun, "rerun", false, "Keep an ended job of this name as NAME.1, and run again")
 	f.StringVar(&o.like.name, "like", "", "Submit what this `JOB` or member has run, with other flags if given")
@@ -231,6 +231,11 @@ func runSubmit(ctx context.Context, a *command.App, o *submitOptions) error {
 			return err
 		}
 	}
+	if o.sweepsCUDAChoice() && len(missing) > 1 { // otherwise the first members would run, and a later one be refused
+		if err := tryMembers(ctx, a, *cluster, *o, missing); err != nil {
+			return err
+		}
+	}
 	if o.mpi && len(missing) > 0 {
 		if err := prepareMPI(ctx, a, cluster, o); err != nil {
 			return err
@@ -266,6 +271,14 @@ func runSubmit(ctx context.Context, a *command.App, o *submitOptions) error {
 		fmt.Fprintln(a.Stdout, o.Name)
 	}
 	return nil
+}
+
+// sweepsCUDAChoice reports whether the members may differ in the GPUs that they let CUDA see.
+func (o *submitOptions) sweepsCUDAChoice() bool {
+	return slices.ContainsFunc(slices.Concat(o.Request.Config.Env, o.Command), func(word string) bool {
+		_, value, _ := strings.Cut(word, protocol.VariableCUDADevices+"=")
+		return strings.Contains(value, "{")
+	})
 }
 
 // readFlags makes the request of the flags, and notes them for the members.

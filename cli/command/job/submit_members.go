@@ -74,6 +74,7 @@ func createMembers(ctx context.Context, a *command.App, cluster *apiclient.Conne
 	if err := image.WithImage(ctx, a, cluster, o.Image, o.Pull, func() error { return create(ctx, points[0]) }); err != nil {
 		return err
 	}
+	isFirstQueued := waiting > 0
 	shareNewRun(ctx, a, cluster, o)
 
 	// The last member of an unnamed job goes alone too: it decides which submit gets the job.
@@ -110,13 +111,13 @@ func createMembers(ctx context.Context, a *command.App, cluster *apiclient.Conne
 	case made < size:
 		fmt.Fprintf(a.Stderr, "Job %s had %d of its %d members. Added the others: %d running, %d queued.\n", o.Name, size-made, size, made-waiting, waiting)
 	case size > 1:
-		fmt.Fprintf(a.Stderr, "Job %s has %d members: %d running, %d queued.\n", o.Name, size, made-waiting, waiting)
+		fmt.Fprintln(a.Stderr, describeSweepStart(ctx, cluster, o.Name, o.memberName(points[0]), size, waiting, isFirstQueued))
 	case waiting > 0:
 		fmt.Fprintf(a.Stderr, "Job %[1]s is queued: \"ddocker why %[2]s\" says why.\n", o.Name, protocol.MemberName(o.Name, points[0].Index))
 	case mayLackVolumes && cluster.AwaitsVolumes(ctx, protocol.MemberName(o.Name, points[0].Index)):
 		fmt.Fprintf(a.Stderr, "Job %s starts when its volumes have arrived.\n", o.Name)
 	default:
-		fmt.Fprintf(a.Stderr, "Job %s is running.\n", o.Name)
+		fmt.Fprintln(a.Stderr, describeStart(ctx, cluster, o.Name, o.memberName(points[0])))
 	}
 	if awaitsCopy && err == nil && o.nodes == 0 { // tellGang has named the copy
 		fmt.Fprintf(a.Stderr, "Free hosts need a copy of its data or image first: \"ddocker jobs %s\" shows the progress, or what prevents the copy.\n", o.Name)
