@@ -135,7 +135,7 @@ func TestAStoppedContainerThatKeepsADrainedGPUStartsOnlyElsewhere(t *testing.T) 
 	})
 }
 
-func TestTheDrainOfAReplacedCardIsForgottenByItsIndex(t *testing.T) {
+func TestTheDrainOfAReplacedGPUIsForgottenByItsIndex(t *testing.T) {
 	inWorld(t, 1, func(t *testing.T, w *world) {
 		h := w.hosts[0]
 		h.plug("GPU-a", "GPU-b")

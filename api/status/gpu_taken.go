@@ -15,6 +15,7 @@ func findTakenGPU(p *ledger.Placement, l *ledger.Ledger) *sched.GPU {
 		return nil
 	}
 	for _, g := range l.Host(p.Node).GPUs {
+		g.Unavailable = l.Node(p.Node).BeneathDrain(&g)
 		isOnlyMemory := g.Unavailable == sched.BusyWithLeak() || g.Unavailable == sched.BusyWithOveruse()
 		if g.Unavailable.Fault == sched.GPUBusy && !isOnlyMemory && slices.Contains(p.Grant.GPUs, g.UUID) {
 			return &g

@@ -116,6 +116,18 @@ func (n *Node) drainOf(g *sched.GPU) *DrainedGPU {
 	return cmp.Or(n.DrainedGPU(g.Of), n.DrainedGPU(g.UUID))
 }
 
+// BeneathDrain returns why a GPU of the node's host would be unavailable without its drain, as far as the node has reported that.
+// A program that uses a drained GPU without a grant is still an intruder.
+func (n *Node) BeneathDrain(g *sched.GPU) sched.Unavailability {
+	if g.Unavailable.Fault != sched.GPUDrained {
+		return g.Unavailable
+	}
+	if at := slices.IndexFunc(n.Observed.GPUs, func(u UnavailableGPU) bool { return u.UUID == g.UUID }); at >= 0 {
+		return n.Observed.GPUs[at].Unavailability()
+	}
+	return sched.Unavailability{}
+}
+
 // DrainUnder returns the drain of one of a grant's GPUs, or nil. N may be nil.
 func (n *Node) DrainUnder(g *sched.Grant) *DrainedGPU {
 	if n == nil {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"ddocker/protocol"
+	"ddocker/sched"
 )
 
 func TestTheReasonForADrainIsOneShortLine(t *testing.T) {
@@ -23,6 +24,20 @@ func TestTheReasonForADrainIsOneShortLine(t *testing.T) {
 			if isDrained != isValid {
 				t.Errorf("%q: the host has %v, and the GPU %v", reason, ofHost.Refusal, ofGPU.Refusal)
 			}
+		}
+	}
+}
+
+func TestADrainDoesNotHideWhoUsesTheGPU(t *testing.T) {
+	l, busy := New(), sched.BusyWithProcess("python (pid 7, eve)")
+	must(t, l, Command{Register: &Register{Node: "n1", Name: "gpu1", Capacity: Capacity{GPUs: []sched.GPU{{UUID: "g0"}, {UUID: "g1"}}}}})
+	must(t, l, Command{Observe: &Observe{Node: "n1", GPUs: []UnavailableGPU{{UUID: "g0", Why: busy.String()}}}})
+	must(t, l, Command{DrainGPUs: &DrainGPUs{Node: "n1", GPUs: []DrainedGPU{{UUID: "g0"}, {UUID: "g1"}}}})
+
+	for i, want := range []sched.Unavailability{busy, {}} {
+		g := &l.Host("n1").GPUs[i]
+		if got := l.Node("n1").BeneathDrain(g); got != want || g.Unavailable.Fault != sched.GPUDrained {
+			t.Errorf("%s is %q, and beneath that %q", g.UUID, g.Unavailable, got)
 		}
 	}
 }

@@ -54,7 +54,7 @@ func join(l *ledger.Ledger, node string, state gpu.State) (m Moment) {
 	for _, g := range h.GPUs {
 		device := GPU{UUID: g.UUID, Index: g.Index, Model: modelName(g.Model), Free: g.Unavailable.IsZero() && h.Unschedulable == "" && n.FullDisk == nil}
 		device.Drained = g.Unavailable.Fault == sched.GPUDrained
-		if g.Unavailable.Fault == sched.GPUBusy {
+		if n.BeneathDrain(&g).Fault == sched.GPUBusy {
 			device.User = Outside
 		}
 		if at := slices.IndexFunc(state.GPUs, func(r gpu.GPU) bool { return r.UUID == g.UUID }); at >= 0 {
@@ -75,10 +75,10 @@ func join(l *ledger.Ledger, node string, state gpu.State) (m Moment) {
 	}
 
 	for i, g := range h.GPUs {
-		device := &m.GPUs[i]
-		device.separateOutsiders(l, g.Unavailable.Fault == sched.GPUBusy)
+		device, why := &m.GPUs[i], n.BeneathDrain(&g)
+		device.separateOutsiders(l, why.Fault == sched.GPUBusy)
 		// The GPU stays busy for a while after such a process has ended.
-		isByProcess := g.Unavailable == sched.BusyWithProcess(g.Unavailable.By) && device.Reading != nil
+		isByProcess := why == sched.BusyWithProcess(why.By) && device.Reading != nil
 		device.isOnlyOutsiders = device.User == Outside && device.Container == "" && (isByProcess || len(device.Outsiders) > 0)
 	}
 	return m
