@@ -26,7 +26,8 @@ func (n *Runners) mustWaitForDisk(p *ledger.Placement) bool {
 // CorrectList makes the engine list the cluster's containers as they are. If a container ends or starts while the disk has no
 // byte left, the engine lists the earlier state until the container's next change.
 func (n *Runners) CorrectList(list []engine.Container) {
-	wasFull := n.wasDiskFull.Swap(n.IsDiskFull())
+	isFull := n.IsDiskFull()
+	wasFull := n.wasDiskFull.Swap(isFull) || isFull
 	for _, c := range list {
 		if !c.Running {
 			continue
@@ -53,6 +54,9 @@ func (n *Runners) saveState(listed engine.Container) error {
 	if err != nil || has.Running != listed.IsMislisted {
 		return err
 	}
+
+	// Until this works, nobody is offered to remove the very container that has filled the disk.
+	n.Cfg.Files.MakeRoom(n.Life)
 	return n.setRestart(container, has.Restart)
 }
 
