@@ -121,6 +121,8 @@ type NowContainer struct {
 	Standing      *Standing `json:",omitempty"`
 	// AutoRemove says that it has --rm. It is unset for a container that was made outside the cluster.
 	AutoRemove bool `json:",omitempty"`
+	// IsTied says that it is queued only for its own host, which has its files. A move may start it sooner.
+	IsTied bool `json:",omitempty"`
 	// Moving says that it is stopped for a move. Its State is then starting if it will run afterwards, or else exited.
 	Moving     bool        `json:",omitempty"`
 	Conditions []Condition `json:",omitempty"`

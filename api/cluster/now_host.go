@@ -202,6 +202,7 @@ func formatForPage(s *status.Status) protocol.NowContainer {
 		}
 	case status.Queued:
 		c.State, c.Status, c.Type = "waiting", "In line", p.Request.String()
+		c.IsTied = p.WaitsWithFiles() && p.QueueEntry.Relocation == nil
 	case status.Creating:
 		c.Status = "Being created"
 	default:

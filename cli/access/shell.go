@@ -14,7 +14,7 @@ import (
 type Shell struct {
 	io.Reader // the terminal's output
 	io.Writer // its keyboard
-	cluster   Cluster
+	session   *session
 	id        string
 }
 
@@ -36,12 +36,18 @@ func OpenShell(ctx context.Context, c Cluster, name string) (*Shell, error) {
 		return nil, fmt.Errorf("start the shell: %w", err)
 	}
 	context.AfterFunc(ctx, program.Close)
-	return &Shell{program.Reader, program.Conn, c, id}, nil
+	return &Shell{program.Reader, program.Conn, s, id}, nil
+}
+
+// HasEnded reports whether the shell is known to have ended. Its output also ends when the connection is lost.
+func (s *Shell) HasEnded(ctx context.Context) bool {
+	_, err := s.session.exitCode(ctx, s.id)
+	return err == nil
 }
 
 // Resize sets the size of the terminal.
 func (s *Shell) Resize(ctx context.Context, rows, columns uint) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	s.cluster.Docker.ContainerExecResize(ctx, s.id, container.ResizeOptions{Height: rows, Width: columns}) // fails if it has ended
+	s.session.Docker.ContainerExecResize(ctx, s.id, container.ResizeOptions{Height: rows, Width: columns}) // fails if it has ended
 }

@@ -1,16 +1,21 @@
 package web
 
 import (
+	"archive/tar"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"io"
+	"math"
 	"mime"
 	"net/http"
 	"net/url"
 	"path"
 	"time"
 
+	"github.com/coder/websocket"
+	"github.com/coder/websocket/wsjson"
 	"github.com/docker/docker/api/types/container"
 	"github.com/docker/docker/pkg/stdcopy"
 
@@ -25,6 +30,7 @@ type download struct {
 	name, mediaType string
 	write           func(io.Writer) (int64, error)
 	close           func() error
+	outcome         chan error // gets one value
 }
 
 // offer opens a download at once, so that the page can show a refusal, and answers with its address.
@@ -46,11 +52,13 @@ func (s *Server) offer(open func(ctx context.Context, name string, query url.Val
 			return closeBody()
 		}
 
+		d.outcome = make(chan error, 1)
 		ticket := rand.Text()
 		s.downloads.Store(ticket, d)
 		time.AfterFunc(ticketLife, func() {
 			if _, isUnused := s.downloads.LoadAndDelete(ticket); isUnused {
 				_ = d.close() // it was only read
+				d.outcome <- errors.New("the browser has not fetched the file")
 			}
 		})
 		reply(w, http.StatusOK, "/download/"+ticket)
@@ -68,8 +76,34 @@ func (s *Server) deliver(w http.ResponseWriter, r *http.Request) {
 
 	w.Header().Set("Content-Type", d.mediaType)
 	w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": d.name}))
-	if _, err := d.write(w); err != nil {
+	_, err := d.write(w)
+	if err != nil && r.Context().Err() == nil { // otherwise the user has cancelled it
+		d.outcome <- fmt.Errorf("%s broke off, so do not use what has arrived: try again when its host answers", d.name)
+	} else {
+		d.outcome <- nil
+	}
+	if err != nil {
 		panic(http.ErrAbortHandler) // the browser must not take a part for the whole
+	}
+}
+
+// watchDownload sends one message when the page may have the browser fetch the file, and ends as the download does. A page is not
+// told by its browser.
+func (s *Server) watchDownload(ctx context.Context, page *websocket.Conn, ticket string) error {
+	offered, ok := s.downloads.Load(ticket)
+	if !ok {
+		return errors.New("its address has expired")
+	}
+	ctx = page.CloseRead(ctx)
+	if err := wsjson.Write(ctx, page, struct{}{}); err != nil {
+		return err
+	}
+
+	select {
+	case err := <-offered.(*download).outcome:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
 	}
 }
 
@@ -88,7 +122,7 @@ func (s *Server) openLog(ctx context.Context, name string, _ url.Values) (*downl
 	if is.Config != nil && is.Config.Tty {
 		write = func(w io.Writer) (int64, error) { return io.Copy(w, log) }
 	}
-	return &download{path.Base(is.Name) + ".log", "text/plain; charset=utf-8", write, log.Close}, nil
+	return &download{name: path.Base(is.Name) + ".log", mediaType: "text/plain; charset=utf-8", write: write, close: log.Close}, nil
 }
 
 // openDataset takes [OWNER/]NAME@VERSION, and the parameter "path" for a part of it.
@@ -140,6 +174,30 @@ func asArchive(answer *http.Response, name, from string) *download {
 	if base := path.Base(from); base != "." && base != "/" {
 		name += "-" + base
 	}
-	write := func(w io.Writer) (int64, error) { return io.Copy(w, answer.Body) }
-	return &download{name + ".tar", "application/x-tar", write, answer.Body.Close}
+	write := func(w io.Writer) (int64, error) { return copyArchive(w, answer.Body) }
+	return &download{name: name + ".tar", mediaType: "application/x-tar", write: write, close: answer.Body.Close}
+}
+
+// archiveEnd is the size of the two empty blocks with which a tar ends.
+const archiveEnd = 1024
+
+// copyArchive fails unless the tar is whole. An engine that meets an error in the middle ends its answer as if all were well.
+func copyArchive(w io.Writer, archive io.Reader) (int64, error) {
+	counted := &io.LimitedReader{R: io.TeeReader(archive, w), N: math.MaxInt64}
+	for entries := tar.NewReader(counted); ; {
+		before := counted.N
+		_, err := entries.Next()
+		switch {
+		case err == io.EOF && before-counted.N >= archiveEnd:
+			_, err = io.Copy(io.Discard, counted)
+			return math.MaxInt64 - counted.N, err
+		case err == io.EOF:
+			return 0, io.ErrUnexpectedEOF
+		case err != nil:
+			return 0, err
+		}
+		if _, err := io.Copy(io.Discard, entries); err != nil {
+			return 0, err
+		}
+	}
 }

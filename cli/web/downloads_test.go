@@ -1,6 +1,8 @@
 package web
 
 import (
+	"archive/tar"
+	"bytes"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -17,6 +19,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/coder/websocket"
+	"github.com/coder/websocket/wsjson"
 	"github.com/docker/docker/client"
 	"github.com/docker/docker/pkg/stdcopy"
 
@@ -33,6 +37,20 @@ func offered(t *testing.T, s *Server, path string) (address string) {
 	return here + address
 }
 
+// archiveOf returns a tar with one file.
+func archiveOf(t *testing.T, content string) string {
+	var archive bytes.Buffer
+	w := tar.NewWriter(&archive)
+	err := w.WriteHeader(&tar.Header{Name: "f", Size: int64(len(content))})
+	if err == nil {
+		_, err = io.WriteString(w, content)
+	}
+	if err := errors.Join(err, w.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return archive.String()
+}
+
 func TestTheAddressOfADownloadServesOneFileOnce(t *testing.T) {
 	s := echoServer(t)
 	address := offered(t, s, "dataset/"+url.PathEscape("bob/model@3"))
@@ -44,7 +62,7 @@ func TestTheAddressOfADownloadServesOneFileOnce(t *testing.T) {
 	}
 
 	w := ask(s, "GET", address, "", "", "")
-	if w.Body.String() != "GET /ddocker/datasets/bob/model@3/archive?" || w.Header().Get("Content-Disposition") != `attachment; filename="model@3.tar"` {
+	if w.Body.String() != archiveOf(t, "GET /ddocker/datasets/bob/model@3/archive?") || w.Header().Get("Content-Disposition") != `attachment; filename="model@3.tar"` {
 		t.Errorf("got %v %s", w.Header(), w.Body)
 	}
 	if w := ask(s, "GET", address, "", "", ""); w.Code != http.StatusNotFound {
@@ -78,21 +96,47 @@ func TestADownloadThatNobodyFetchesIsClosed(t *testing.T) {
 }
 
 func TestADownloadThatBreaksOffIsNotTakenForTheWhole(t *testing.T) {
-	s := echoServer(t)
-	s.Send = func(context.Context, string, string, url.Values) (*http.Response, error) {
-		part := strings.NewReader(strings.Repeat("x", 1<<16))
-		return &http.Response{Body: io.NopCloser(io.MultiReader(part, iotest.ErrReader(errors.New("the host is gone"))))}, nil
-	}
-	page := httptest.NewServer(s)
-	defer page.Close()
+	whole := archiveOf(t, strings.Repeat("\x00", 1<<16))
+	for name, body := range map[string]io.Reader{
+		"whole":                 strings.NewReader(whole),
+		"a lost connection":     io.MultiReader(strings.NewReader(whole[:1<<15]), iotest.ErrReader(errors.New("the host is gone"))),
+		"an end within a file":  strings.NewReader(whole[:1<<15]),
+		"an end after a file":   strings.NewReader(whole[:len(whole)-archiveEnd]),
+		"an error of an engine": strings.NewReader(whole[:len(whole)-archiveEnd] + `{"message":"input/output error"}`),
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := echoServer(t)
+			s.Send = func(context.Context, string, string, url.Values) (*http.Response, error) {
+				return &http.Response{Body: io.NopCloser(body)}, nil
+			}
+			server := httptest.NewServer(s)
+			defer server.Close()
+			address := strings.TrimPrefix(offered(t, s, "dataset/model@1"), here)
 
-	answer, err := http.Get(page.URL + strings.TrimPrefix(offered(t, s, "dataset/model@1"), here))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer answer.Body.Close()
-	if got, err := io.ReadAll(answer.Body); len(got) == 0 || err == nil {
-		t.Errorf("got %d bytes and %v", len(got), err)
+			page, _, err := websocket.Dial(t.Context(), server.URL+"/api"+address, &websocket.DialOptions{Subprotocols: []string{s.key}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer page.CloseNow()
+			var told step
+			if err := wsjson.Read(t.Context(), page, &told); err != nil {
+				t.Fatal(err)
+			}
+
+			answer, err := http.Get(server.URL + address)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer answer.Body.Close()
+			got, err := io.ReadAll(answer.Body)
+			isWhole := name == "whole"
+			if len(got) == 0 || (err == nil) != isWhole || isWhole && string(got) != whole {
+				t.Errorf("got %d bytes and %v", len(got), err)
+			}
+			if err := wsjson.Read(t.Context(), page, &told); strings.Contains(told.Error, "model@1.tar broke off") == isWhole {
+				t.Errorf("the page is told %q, and %v", told.Error, err)
+			}
+		})
 	}
 }
 
@@ -113,7 +157,7 @@ func TestAMembersFilesAreFoundFromItsWorkingDirectory(t *testing.T) {
 	for from, want := range map[string]string{"out": "/workspace/out", "/tmp/out": "/tmp/out", "best": "/workspace/step-9"} {
 		w := ask(s, "GET", offered(t, s, "files/c1?path="+from), "", "", "")
 		isNamed := w.Header().Get("Content-Disposition") == "attachment; filename=lr-1-"+path.Base(from)+".tar"
-		if !isNamed || w.Body.String() != "GET /containers/c1/archive?path="+url.QueryEscape(want) {
+		if !isNamed || w.Body.String() != archiveOf(t, "GET /containers/c1/archive?path="+url.QueryEscape(want)) {
 			t.Errorf("%s: got %v %s", from, w.Header(), w.Body)
 		}
 	}

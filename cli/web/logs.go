@@ -3,6 +3,7 @@ package web
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -68,6 +69,9 @@ func (s *Server) readEntries(ctx context.Context, name string, tail int, follows
 	defer answer.Body.Close()
 
 	_, err = stdcopy.StdCopy(take, take, answer.Body)
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		return errors.New("the connection was lost: the log goes on when its host answers again")
+	}
 	return err
 }
 

@@ -90,9 +90,9 @@ func (s *Server) api() map[string]http.HandlerFunc {
 		"DELETE /api/ddocker/nodes/{name}/evacuation":  s.pass,
 		"GET /api/ddocker/containers/{name}/move":      s.pass,
 		"DELETE /api/ddocker/containers/{name}/move":   s.pass,
-		"GET /api/ddocker/containers/{name}/backup":    s.pass,
 		"POST /api/containers/{name}/start":            s.pass,
 		"POST /api/containers/{name}/stop":             s.pass,
+		"POST /api/containers/{name}/unpause":          s.pass,
 		"DELETE /api/containers/{name...}":             s.pass,
 		"DELETE /api/volumes/{name...}":                s.pass,
 		"DELETE /api/ddocker/datasets/{name}":          s.pass,
@@ -101,6 +101,9 @@ func (s *Server) api() map[string]http.HandlerFunc {
 		"DELETE /api/ddocker/volumes/{name}/backup":    s.pass,
 
 		"GET /api/details/{name}":              s.details,
+		"GET /api/backup/{name}":               s.backup,
+		"GET /api/dismissed":                   s.listDismissed,
+		"POST /api/dismissed":                  s.dismiss,
 		"GET /api/files/{name...}":             s.datasetFiles,
 		"GET /api/storage":                     s.storage,
 		"GET /api/results":                     s.results,
@@ -115,6 +118,7 @@ func (s *Server) api() map[string]http.HandlerFunc {
 		"POST /api/job/{name}":                 s.changeJob,
 		"POST /api/forward/{name}/{port}":      s.forward,
 		"GET /api/services/{name}":             s.socket(s.watchServices),
+		"GET /api/download/{name}":             s.socket(s.watchDownload),
 		"GET /api/logs/{name}":                 s.socket(s.logs),
 		"GET /api/terminal/{name}":             s.socket(s.terminal),
 	}
@@ -175,6 +179,7 @@ type details struct {
 	NanoCPUs, Memory int64
 	AutoRemove       bool   `json:",omitempty"`
 	OutputPath       string `json:",omitempty"`
+	StartedAt        string `json:",omitempty"`
 }
 
 type mountedDataset struct {
@@ -189,6 +194,7 @@ func (s *Server) details(w http.ResponseWriter, r *http.Request) {
 		Path   string
 		Args   []string
 		Mounts []container.MountPoint
+		State  struct{ StartedAt string }
 		Config struct {
 			WorkingDir string
 			Labels     map[string]string
@@ -207,7 +213,7 @@ func (s *Server) details(w http.ResponseWriter, r *http.Request) {
 	if limits.CPUQuota > 0 {
 		limits.NanoCPUs = limits.CPUQuota * (1e9 / cmp.Or(limits.CPUPeriod, 100_000))
 	}
-	shown := details{append([]string{is.Path}, is.Args...), is.Config.WorkingDir, is.Mounts, nil, limits.CpusetCpus, limits.NanoCPUs, limits.Memory, limits.AutoRemove, ""}
+	shown := details{append([]string{is.Path}, is.Args...), is.Config.WorkingDir, is.Mounts, nil, limits.CpusetCpus, limits.NanoCPUs, limits.Memory, limits.AutoRemove, "", is.State.StartedAt}
 	_, shown.OutputPath, _ = protocol.ParseOutput(is.Config.Labels[protocol.LabelJobOutput]) // most containers have none
 
 	// The engine knows a dataset only as a path of its host.
@@ -217,6 +223,18 @@ func (s *Server) details(w http.ResponseWriter, r *http.Request) {
 		shown.Mounts = slices.DeleteFunc(shown.Mounts, func(m container.MountPoint) bool { return m.Destination == d.Target })
 	}
 	reply(w, http.StatusOK, shown)
+}
+
+// backup answers with the state of a container's backup, or with null if it has none.
+func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), readTimeout)
+	defer cancel()
+	var b *protocol.Backup
+	err := s.get(ctx, protocol.FillPath(protocol.PathBackup, r.PathValue("name")), nil, &b)
+	if err != nil && s.Status(err) < http.StatusInternalServerError { // asking again soon would not help
+		err = nil
+	}
+	s.answer(w, b, err)
 }
 
 // storage answers with the cluster's part of "system df -v". Engines walk through their files for it, which can take minutes.

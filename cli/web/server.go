@@ -54,6 +54,8 @@ type Config struct {
 	Records func(ctx context.Context, job *protocol.Job) ([]protocol.Record, error)
 	// ExpandJobs replaces the patterns among some names by the jobs that they mean.
 	ExpandJobs func(ctx context.Context, names []string) ([]string, error)
+	// DismissedFile keeps the IDs of the notices that the user has dismissed.
+	DismissedFile string
 	// News takes sentences for the user's terminal.
 	News io.Writer
 }
@@ -67,13 +69,14 @@ type Server struct {
 	key string
 	// ticket is exchanged for the key, once. It stands in the arguments of the browser, which other users of
 	// the machine can read.
-	ticket    string
-	issued    time.Time
-	redeemed  atomic.Bool
-	creating  sync.RWMutex // each create holds it for reading
-	downloads sync.Map     // of *download, by their tickets
-	services  *access.Services
-	routes    *http.ServeMux
+	ticket     string
+	issued     time.Time
+	redeemed   atomic.Bool
+	creating   sync.RWMutex // each create holds it for reading
+	downloads  sync.Map     // of *download, by their tickets
+	dismissing sync.Mutex   // guards DismissedFile
+	services   *access.Services
+	routes     *http.ServeMux
 }
 
 // New returns a server with a new key. The ports that it forwards are closed when ctx ends.

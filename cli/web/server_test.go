@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -27,7 +28,11 @@ func echoServer(t *testing.T) *Server {
 				const inspection = `{"Path":"sh","Args":["-i"],"Config":{"Env":["TOKEN=hf_value"]},"HostConfig":{"CpuQuota":50000,"Memory":7}}`
 				return &http.Response{Body: io.NopCloser(strings.NewReader(inspection))}, nil
 			}
-			return &http.Response{Body: io.NopCloser(strings.NewReader(method + " " + path + "?" + query.Encode()))}, nil
+			echo := method + " " + path + "?" + query.Encode()
+			if strings.HasSuffix(path, "/archive") {
+				echo = archiveOf(t, echo)
+			}
+			return &http.Response{Body: io.NopCloser(strings.NewReader(echo))}, nil
 		},
 		Status: func(error) int { return http.StatusForbidden },
 		Kind:   func(error) protocol.Kind { return "conflict" },
@@ -90,6 +95,7 @@ func TestAnswers(t *testing.T) {
 		{"GET", here + "/api/containers/nb/json", s.key, "", 404, "not found"},
 		{"GET", here + "/api/details/theirs", s.key, "", 403, "belongs to bob"},
 		{"GET", here + "/api/details/nb", s.key, "", 200, `{"Command":["sh","-i"],"WorkingDir":"","Mounts":null,"CpusetCpus":"","NanoCPUs":500000000,"Memory":7}`},
+		{"GET", here + "/api/backup/theirs", s.key, "", 200, "null"},
 		{"POST", here + "/api/forward/nb/70000", s.key, "", 400, "1 to 65535"},
 		{"POST", here + "/api/create", s.key, `{"Image":"x"}`, 200, "pulling x"},
 		{"POST", here + "/api/create", s.key, `{}`, 200, `"Error":"no room"`},
@@ -103,6 +109,24 @@ func TestAnswers(t *testing.T) {
 		if !strings.HasPrefix(csp, "default-src 'none'") || strings.Contains(csp, "unsafe") || w.Header().Get("Set-Cookie") != "" {
 			t.Errorf("%s %s: headers %v", c.method, c.address, w.Header())
 		}
+	}
+}
+
+func TestDismissedNoticesOutlastARun(t *testing.T) {
+	file := filepath.Join(t.TempDir(), ".ddocker", "dismissed")
+	inNewRun := func(method, body string) string {
+		s := echoServer(t)
+		s.DismissedFile = file
+		return strings.TrimSpace(ask(s, method, here+"/api/dismissed", s.key, "", body).Body.String())
+	}
+	if got := inNewRun("GET", ""); got != "[]" {
+		t.Errorf("at first: %s", got)
+	}
+
+	inNewRun("POST", `["oldest","job a@1"]`)
+	inNewRun("POST", `[`+strings.Repeat(`"b",`, mostDismissed-2)+`"c"]`)
+	if got := inNewRun("GET", ""); !strings.HasPrefix(got, `["job a@1","b",`) || !strings.HasSuffix(got, `"c"]`) {
+		t.Errorf("got %s", got)
 	}
 }
 

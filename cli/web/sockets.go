@@ -3,6 +3,7 @@ package web
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"os"
@@ -118,5 +119,11 @@ func (s *Server) terminal(ctx context.Context, page *websocket.Conn, name string
 	}
 	out := newScreen(ctx, page, shell)
 	context.AfterFunc(out.ctx, hangUp)
-	return out.show(func(w io.Writer) (int64, error) { return io.Copy(w, shell) })
+	if err := out.show(func(w io.Writer) (int64, error) { return io.Copy(w, shell) }); err != nil {
+		return err
+	}
+	if !shell.HasEnded(out.ctx) {
+		return errors.New("the connection was lost, and the shell with it")
+	}
+	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"sync"
 	"time"
@@ -104,7 +105,7 @@ func webConfig(a *command.App) (web.Config, error) {
 	}
 	var door knocker
 	return web.Config{
-		Cluster: ways, News: a.Stderr,
+		Cluster: ways, News: a.Stderr, DismissedFile: filepath.Join(a.OwnDir(), "dismissed"),
 		Send: func(ctx context.Context, method, path string, query url.Values) (*http.Response, error) {
 			var answer *http.Response
 			err := door.knock(func() (err error) {

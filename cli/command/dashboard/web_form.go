@@ -12,13 +12,14 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/google/shlex"
+	"github.com/distribution/reference"
 	containertypes "github.com/moby/moby/api/types/container"
 	"github.com/moby/moby/client"
 
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command"
 	"ddocker/cli/command/container"
+	"ddocker/cli/command/image"
 	"ddocker/cli/command/job"
 	"ddocker/cli/console"
 	"ddocker/cli/table"
@@ -203,14 +204,21 @@ func createByForm(ctx context.Context, a *command.App, cluster *apiclient.Connec
 	if o.Image == "" || o.Name == "" {
 		return errors.New("a container needs an image and a name")
 	}
-	if o.Command, err = shlex.Split(f.Command); err != nil {
-		return errors.New("the command has a quote that is not closed, or ends with a backslash")
+	if _, err := reference.ParseAnyReference(o.Image); err != nil {
+		return fmt.Errorf("invalid image %q: pick one from the list, or write a name in lower case and without spaces, such as ubuntu:24.04", o.Image)
 	}
+	if o.Command, err = splitCommand(f.Command); err != nil {
+		return err
+	}
+
 	page := *a
 	page.Stdin, page.Stderr, page.Warnings = strings.NewReader(""), news, warnings // no questions on the terminal
 	err = container.Launch(ctx, &page, cluster, o, io.Discard)
 	if full, ok := errors.AsType[container.AdviseWait](err); ok {
 		return errors.New(command.Describe(full.Refusal) + `. Tick "Wait in the queue" to start it when resources are free`)
+	}
+	if _, isMissing := errors.AsType[image.MissingError](err); isMissing {
+		return fmt.Errorf("the cluster has no image %s, and could not pull it: check its spelling, or pick one from the list. The pull has said: %s", o.Image, command.Describe(err))
 	}
 	return err
 }

@@ -86,3 +86,35 @@ func TestTheFormTakesNothingFromThisMachineAndRepeatsNoSecret(t *testing.T) {
 		}
 	}
 }
+
+func TestTheFormSplitsACommandAsAShellDoes(t *testing.T) {
+	for line, want := range map[string][]string{
+		` python  train.py --lr=1 `:            {"python", "train.py", "--lr=1"},
+		`sh -c 'echo $A && b > /f'`:            {"sh", "-c", "echo $A && b > /f"},
+		`bash -lc "cd $HOME; make"`:            {"bash", "-lc", "cd $HOME; make"},
+		`python -c "print('a\nb', \"\$c\")"`:   {"python", "-c", `print('a\nb', "$c")`},
+		`jupyter lab --ip=* --token='' "" a#b`: {"jupyter", "lab", "--ip=*", "--token=", "", "a#b"},
+		`echo größe\ 1 \& "5$"`:                {"echo", "größe 1", "&", "5$"},
+	} {
+		g, err := sendForm(t, web.Form{Command: line})
+		if err != nil {
+			t.Fatalf("%s: %v", line, err)
+		}
+		var body container.CreateRequest
+		if g.Body(t, "POST /containers/create", &body); !slices.Equal(body.Cmd, want) {
+			t.Errorf("%s: got %q", line, body.Cmd)
+		}
+	}
+}
+
+func TestTheFormRefusesACommandThatNeedsAShell(t *testing.T) {
+	for line, sign := range map[string]string{
+		"echo one && echo two": "&", "a>/f": ">", "a | b": "|", "a; b": ";", "echo $HOME": "$", `echo "${A}"`: "$", "echo `date`": "`",
+		"ls *.py": "*", "ls ~/x": "~", "a # b": "#", "SEED=1 python a.py": "SEED=", `sh -c "a" && b`: "&",
+	} {
+		g, err := sendForm(t, web.Form{Command: line})
+		if err == nil || !strings.Contains(err.Error(), "its "+sign+" would not work") || len(g.Changes()) > 0 {
+			t.Errorf("%s: got %v after %q", line, err, g.Changes())
+		}
+	}
+}

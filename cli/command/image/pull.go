@@ -77,10 +77,16 @@ func WithImage(ctx context.Context, a *command.App, cluster *apiclient.Connectio
 		fmt.Fprintf(a.Stderr, "Unable to find image '%s' locally\n", names.FamiliarString(name))
 	}
 	if err := pull(ctx, a, cluster, name, terms); err != nil {
-		return err
+		return MissingError{err}
 	}
 	return do()
 }
+
+// MissingError is the failed pull of an image that the cluster lacks.
+type MissingError struct{ error }
+
+// Unwrap returns the error of the pull.
+func (e MissingError) Unwrap() error { return e.error }
 
 // pull pulls an image through the cluster, with the user's credentials for its registry.
 func pull(ctx context.Context, a *command.App, cluster *apiclient.Connection, name names.Named, terms PullTerms) error {

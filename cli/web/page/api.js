@@ -33,9 +33,12 @@ export async function ask(method, path, options) {
   return text && JSON.parse(text);
 }
 
-// download has the browser save a file. The address that it gets for the key works once.
+// download has the browser save a file, and throws if that breaks off. The address that it gets for the key works once.
 export async function download(path) {
-  Object.assign(document.createElement('a'), { href: await ask('POST', '/download' + path), download: '' }).click();
+  const href = await ask('POST', '/download' + path);
+  const save = () => Object.assign(document.createElement('a'), { href, download: '' }).click();
+  const error = await new Promise(ended => stream(href, { message: save, ended }));
+  if (error) throw new Error(`the download has failed: ${error}`);
 }
 
 // steps yields the lines of a long answer as they come.

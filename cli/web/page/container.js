@@ -1,7 +1,7 @@
 // The page of a container that the user manages: its details, and its log or a terminal, or why it waits.
 import { containerRow } from './actions.js';
 import { download } from './api.js';
-import { details } from './details.js';
+import { askDetails, details } from './details.js';
 import { h } from './dom.js';
 import { showLog } from './log.js';
 import { clock, downloadButton, empty, problem, section, sentence, since } from './parts.js';
@@ -26,36 +26,39 @@ function explainAbsence(name) {
 
 // showContainer returns the page of the container that find returns.
 export function showContainer(name, tab, find) {
-  const [title, show, theEnd] = tab === 'terminal' ? ['Terminal', showTerminal, 'the shell has ended'] : ['Logs', showLog, 'the log ends here'];
-  let screen, ended, ran, shownID;
+  const isTerminal = tab === 'terminal';
+  let screen, shownID, ran;
 
-  function connect(c) {
+  function disconnect() {
     screen?.close();
-    [ended, shownID] = ['', c.ID];
-    screen = show(c.ID, error => {
-      ended = error || theEnd;
-      redraw();
-    });
+    screen = null;
+  }
+
+  function connectAgain() {
+    disconnect();
+    redraw();
   }
 
   function body(c) {
     if (c.State === 'waiting' || c.State === 'lost') {
-      screen?.close(); // of an earlier run
-      screen = null;
+      disconnect(); // from an earlier run
       const { value, error } = recent('/ddocker/why/' + c.ID, 1.5);
       return section('why', c.State === 'lost' ? 'What happened' : 'Why it is queued', null, problem(error), value && h('div.panel', explanation(value)));
     }
-    const runs = c.State === 'running';
-    const hasStarted = runs && !ran, isNewRun = c.member && c.ID !== shownID; // a submit has taken the job's name
-    if (!screen || ended && (hasStarted || isNewRun)) connect(c);
-    ran = runs;
-    const again = () => {
-      connect(c);
-      redraw();
-    };
-    return section('screen', title,
-      [h('span.soft.grow.aside', { role: 'status' }, ended ? [sentence(ended), ' ', runs && h('button', { onclick: again }, 'Connect again')] : screen.hint),
-        tab !== 'terminal' && downloadButton('Download the whole log', '/log/' + c.ID)],
+
+    const runs = c.State === 'running' || c.State === 'restarting';
+    const isNamesake = c.ID !== shownID, needsNewShell = isTerminal && screen?.ended && runs && !ran;
+    if (isNamesake || needsNewShell) disconnect();
+    screen ??= isTerminal ? showTerminal(c.ID) : showLog(c.ID);
+    [shownID, ran] = [c.ID, runs];
+
+    // A short run may begin and end between two pictures. Only its time tells of it.
+    const { value, error } = askDetails(c, screen.ended ? 3 : 30);
+    if (!isTerminal && (value || error)) screen.follow(value?.StartedAt ?? '', runs);
+
+    return section('screen', isTerminal ? 'Terminal' : 'Logs',
+      [h('span.soft.grow.aside', { role: 'status' }, screen.ended ? [sentence(screen.ended), ' ', runs && h('button', { onclick: connectAgain }, 'Connect again')] : screen.hint),
+        !isTerminal && downloadButton('Download the whole log', '/log/' + c.ID)],
       screen.isCut && h('p.soft', 'Earlier lines are left out here. The download has them.'),
       h('div', { own: screen.element }));
   }
@@ -66,8 +69,8 @@ export function showContainer(name, tab, find) {
   }
 
   function backup(c) {
-    const { value: b, error } = c.ID && manages(c.Owner) ? recent(`/ddocker/containers/${c.ID}/backup`, 60) : {}; // an error, also after the backup has ended
-    return !error && b?.Every && [
+    const b = c.ID && manages(c.Owner) && recent('/backup/' + c.ID, 60).value;
+    return b?.Every && [
       h('p.soft', `${c.Name} is backed up every ${b.Every}. ` + (b.Host ? `The backup on ${b.Host} is ${since(b.At)} old.` : 'There is no backup yet.')),
       b.Failing && problem(`backups have been failing since ${clock(b.Failing)}: ${b.Why}`),
     ];
@@ -84,7 +87,7 @@ export function showContainer(name, tab, find) {
 
   // files offers any path of a member that has run, whatever has become of it. It proposes the path of the job's output.
   function files(c) {
-    const is = c.member?.HasRun && c.ID && c.State !== 'lost' && recent('/details/' + c.ID, 30, c.State).value;
+    const is = c.member?.HasRun && c.ID && c.State !== 'lost' && askDetails(c).value;
     const onsubmit = event => {
       event.preventDefault();
       tell('');
@@ -104,10 +107,10 @@ export function showContainer(name, tab, find) {
     const c = find();
     if (!c) return empty(explainAbsence(name), h('a', { href: '#/' }, 'Back to the overview.'));
     watch(c.host.Name);
-    const isAlone = tab === 'terminal' || c.State === 'lost' && !c.member;
+    const isAlone = isTerminal || c.State === 'lost' && !c.member;
     return [h('ul.rows.panel', containerRow(c)), spans(c), backup(c), failover(c),
       c.ID && (isAlone ? body(c) : h('div.pair.reversed', { key: 'pair' }, body(c), side(c)))];
   }
 
-  return { title: name, view, leave: () => screen?.close() };
+  return { title: name, view, mayLeave: () => screen?.mayClose?.(), leave: disconnect };
 }

@@ -1,7 +1,9 @@
 // "ddocker create" as a form, with the answer of "ddocker why" beside it.
+import { nameFields } from './advice.js';
 import { ask, steps } from './api.js';
 import { h } from './dom.js';
 import { fieldsOf, rowsOf } from './fields.js';
+import { remember } from './memory.js';
 import { count, empty, facts, gib, hostState, isOpen, problem, section, sentence, size, sum } from './parts.js';
 import { quota } from './quota.js';
 import { byName, recent, redraw, state, tell } from './state.js';
@@ -9,7 +11,7 @@ import { listModels } from './tile.js';
 import { explanation } from './why.js';
 
 export function createPage() {
-  const form = { Ports: '0', Wait: true, Host: '', Model: '', Count: '1' };
+  const form = remember('form', { Ports: '0', Wait: true, Host: '', Model: '', Count: '1' });
   const { oninput, field, select, gpuFields, chosenGPUs } = fieldsOf(form);
   const volumes = rowsOf('volume', [{ key: 'Source', title: 'Name or host path' },
     { key: 'Target', title: 'Container path' }, { key: 'ReadOnly', title: 'Read-only', type: 'checkbox' }]);
@@ -17,7 +19,7 @@ export function createPage() {
     { key: 'Target', title: 'Container path' }, { key: 'Scratch', title: 'Writable', type: 'checkbox' }]);
   const variables = rowsOf('variable', [{ key: 'Name', title: 'Name' }, { key: 'Value', title: 'Value', verbatim: true }]);
   // The style hides the value. Browsers would offer to save that of a password field.
-  const secrets = rowsOf('secret', [{ key: 'Name', title: 'Name' }, { key: 'Value', title: 'Value', verbatim: true, class: 'secret' }]);
+  const secrets = rowsOf('secret', [{ key: 'Name', title: 'Name' }, { key: 'Secret', title: 'Value', verbatim: true, class: 'secret' }]);
   let finished = {}; // the datasets, volumes and variables, without one that is half typed
   let why = {}, asked = '', typing, progress = '', failure = '', left = false;
 
@@ -50,7 +52,7 @@ export function createPage() {
   async function create() {
     const { Image, Name, Command, Wait } = form;
     const warnings = [];
-    const lists = { Datasets: datasets.values(), Volumes: volumes.values(), Variables: variables.values(), Secrets: secrets.values() };
+    const lists = { Datasets: datasets.values(), Volumes: volumes.values(), Variables: variables.values(), Secrets: secrets.values().map(({ Name, Secret }) => ({ Name, Value: Secret })) };
     for await (const step of steps('/create', { ...wants(), ...lists, Image, Name, Command, Wait })) {
       if (step.Error) throw new Error(step.Error);
       if (step.Done) return warnings.map(sentence).join(' ');
@@ -67,7 +69,8 @@ export function createPage() {
     [progress, failure] = ['Creating…', ''];
     redraw();
     try {
-      tell(await create());
+      const warnings = await create();
+      tell(warnings, left ? {} : { noticeFor: '#/' });
       for (let i = 0; i < 30 && !state.mine.some(c => c.Name === form.Name); i++) await new Promise(resolve => setTimeout(resolve, 100));
       if (!left) location.hash = '#/';
     } catch (error) {
@@ -109,12 +112,13 @@ export function createPage() {
         h('div', field('Number of ports', 'Ports', { type: 'number', min: 0, max: 1000, required: true, 'aria-describedby': 'ports' }),
           h('p.soft.help', { id: 'ports' }, 'The cluster picks this many ports of the host, such as 25000, and publishes each under the same number in the container. ' +
             'Anyone on the network can reach them. Jupyter, TensorBoard and ssh need no published port.')),
-        h('label', h('input', { type: 'checkbox', name: 'Wait', checked: true }), ' Wait in the queue if the resources are not free'),
+        h('label', h('input', { type: 'checkbox', name: 'Wait', checked: form.Wait }), ' Wait in the queue if the resources are not free'),
         h('div', h('button.primary', { 'aria-disabled': progress !== '' }, 'Create'), ' ', h('span.soft', { role: 'status' }, progress),
-          h('div', { role: 'alert' }, problem(failure))))),
-      section('why', 'Where it would run', null, quota(), why.value ? h('div.panel', explanation(why.value)) : problem(why.error) || empty('Asking…')));
+          h('div', { role: 'alert' }, problem(nameFields(failure)))))),
+      section('why', 'Where it would run', null, quota(), why.value ? h('div.panel', explanation(why.value, nameFields)) : problem(nameFields(why.error)) || empty('Asking…')));
   }
 
+  finish();
   return { title: 'New container', view, leave: () => { left = true; } };
 }
 

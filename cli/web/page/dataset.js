@@ -1,5 +1,6 @@
 // A dataset's versions, and the files of one.
 import { h } from './dom.js';
+import { remember } from './memory.js';
 import { badge, clock, count, downloadButton, empty, facts, problem, section, size } from './parts.js';
 import { recent, redraw } from './state.js';
 
@@ -11,10 +12,10 @@ export const hasFiles = d => d.hosts?.length > 0;
 // datasetPage takes NAME, or OWNER and NAME.
 export function datasetPage(...parts) {
   const name = parts.join('/');
-  let chosen, folders = [];
+  const chosen = remember('files', { version: 0, folders: [] });
 
-  function open(version, path) {
-    [chosen, folders] = [version, path];
+  function open(version, folders) {
+    Object.assign(chosen, { version, folders });
     redraw();
   }
 
@@ -25,6 +26,7 @@ export function datasetPage(...parts) {
       downloadButton('Download', '/dataset/' + nameVersion(d), 'Download version ' + d.version)));
 
   function files(d) {
+    const { folders } = chosen;
     const at = path => nameVersion(d) + '?' + new URLSearchParams({ path: path.join('/') });
     const { value, error } = recent('/files/' + at(folders), 60, d.id);
     const row = file => {
@@ -40,7 +42,7 @@ export function datasetPage(...parts) {
   function view() {
     const { value, error } = recent('/ddocker/datasets?' + new URLSearchParams({ name }), 30);
     if (!value?.length) return problem(error) || empty(value ? `There is no dataset ${name}.` : 'Asking the cluster…');
-    const versions = value.toSorted((a, b) => b.version - a.version), shown = versions.find(d => d.version === chosen) ?? versions.find(hasFiles);
+    const versions = value.toSorted((a, b) => b.version - a.version), shown = versions.find(d => d.version === chosen.version) ?? versions.find(hasFiles);
     return [shown && files(shown), section('versions', 'Versions', null, h('ul.rows.panel', versions.map(versionRow)))];
   }
 

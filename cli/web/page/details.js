@@ -56,9 +56,11 @@ function connect(c, is) {
     published.length > 8 && entry('More ports', copyable('ddocker port ' + c.Name))));
 }
 
+export const askDetails = (c, seconds = 30) => recent('/details/' + c.ID, seconds, c.State);
+
 // details leaves out the command if the page shows it in a member's record.
 export function details(c, record) {
-  const { value: is, error } = recent('/details/' + c.ID, 30, c.State);
+  const { value: is, error } = askDetails(c);
   if (!is) return problem(error);
   return [setup(c, is, record), c.State === 'running' && c.Owner === state.now.User && connect(c, is)];
 }

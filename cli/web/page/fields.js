@@ -1,5 +1,6 @@
 // The fields that the forms share. A form keeps their values in one object, by their names.
 import { h } from './dom.js';
+import { remember } from './memory.js';
 import { sum } from './parts.js';
 import { redraw } from './state.js';
 import { listModels } from './tile.js';
@@ -40,20 +41,20 @@ export function fieldsOf(form) {
 
 // rowsOf returns a list of fields to which the user adds rows. A column has the key of its value in a row, a title,
 // and attributes. One with options, a function that returns [value, text] for each, is a choice.
-// The values never become attributes, because some are secrets.
+// The value with the key Secret never becomes an attribute.
 export function rowsOf(thing, columns) {
-  const rows = new Map(); // by a key that outlasts the removal of other rows
-  let lastKey = 0;
+  const rows = remember(thing + ' rows', {}); // by a number that outlasts the removal of other rows
+  let lastKey = Math.max(0, ...Object.keys(rows));
 
   function add({ target }) {
-    rows.set(++lastKey, {});
+    rows[++lastKey] = {};
     redraw();
     target.closest('fieldset').querySelector('.entry:last-of-type :is(input, select)').focus();
   }
 
   function remove(key, button) {
     button.closest('fieldset').querySelector(':scope > button').focus();
-    rows.delete(key);
+    delete rows[key];
     redraw();
   }
 
@@ -61,15 +62,16 @@ export function rowsOf(thing, columns) {
     const ticks = props.type === 'checkbox';
     const oninput = ({ target }) => { row[key] = ticks ? target.checked : verbatim ? target.value : target.value.trim(); };
     const label = `${title} of ${thing} ${place}`;
-    if (options) return h('select', { 'aria-label': label, oninput }, options().map(([value, text]) => h('option', { key: value, value }, text)));
-    const element = h('input', { 'aria-label': label, placeholder: !ticks && title, oninput, ...plainText, ...props });
+    if (options) return h('select', { 'aria-label': label, oninput }, options().map(([value, text]) => h('option', { key: value, value, selected: row[key] === value }, text)));
+    const shown = ticks ? { checked: row[key] } : { placeholder: title, value: key !== 'Secret' && row[key] };
+    const element = h('input', { 'aria-label': label, oninput, ...shown, ...plainText, ...props });
     return ticks ? h('label', element, ' ', title) : element;
   }
 
   return {
-    values: () => [...rows.values()].filter(row => Object.values(row).some(Boolean)).map(row => ({ ...row })),
+    values: () => Object.values(rows).filter(row => Object.values(row).some(Boolean)).map(row => ({ ...row })),
     view: (title, help) => h('fieldset', h('legend', title), h('p.soft', help),
-      [...rows].map(([key, row], i) => h('div.entry.field', { key: 'row ' + key }, columns.map(column => input(row, i + 1, column)),
+      Object.entries(rows).map(([key, row], i) => h('div.entry.field', { key: 'row ' + key }, columns.map(column => input(row, i + 1, column)),
         h('button', { type: 'button', 'aria-label': `Remove ${thing} ${i + 1}`, onclick: ({ target }) => remove(key, target) }, '×'))),
       h('button', { key: 'add', type: 'button', onclick: add }, 'Add a ' + thing)),
   };

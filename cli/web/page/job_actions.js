@@ -24,6 +24,7 @@ async function change(job, word, prepare) {
 }
 
 const countUnfinished = job => `${job.Runs} running and ${job.Waits} queued`;
+const nameOwner = job => (job.User === state.now.User ? '' : ` It belongs to ${job.User}.`);
 
 // askAgain returns the present state of a job for a question. Its row may be some seconds old.
 async function askAgain(row) {
@@ -34,18 +35,17 @@ async function askAgain(row) {
 
 async function prepareStop(row) {
   const { Members, ...Shown } = await askAgain(row);
-  const whose = Shown.User === state.now.User ? '' : ` It belongs to ${Shown.User}.`;
-  return confirm(`Stop job ${Shown.Name} (${countUnfinished(Shown)})?${whose}`) && { Command: 'stop', Shown };
+  return confirm(`Stop job ${Shown.Name} (${countUnfinished(Shown)})?${nameOwner(Shown)}`) && { Command: 'stop', Shown };
 }
 
 async function prepareRemoval(row) {
   const { Members, ...Shown } = await askAgain(row);
   const plan = await askPlan('DELETE', Members.map(member => '/containers/' + (member.ID || member.Name)));
   const ends = Shown.Waits + Shown.Runs > 0 ? ` This ends ${countUnfinished(Shown)}.` : '';
-  return approve(`Remove job ${Shown.Name}?${ends}`, plan) && { Command: 'rm', Shown };
+  return approve(`Remove job ${Shown.Name}?${nameOwner(Shown)}${ends}`, plan) && { Command: 'rm', Shown };
 }
 
-// jobButtons offers what the buttons of the members do. An administrator can only stop the job of another user.
+// jobButtons offers what the buttons of the members do. An administrator can only stop or remove the job of another user.
 export function jobButtons(job) {
   const button = (text, onclick, joint = 'job') => h('button', { onclick, 'aria-label': `${text} ${joint} ${job.Name}`, 'aria-disabled': !onclick }, text);
   if (pending.get(job.Name)) return button(pending.get(job.Name));
@@ -59,6 +59,6 @@ export function jobButtons(job) {
     manages(job.User) && active > 0 && button('Stop', stop),
     own && failed > 0 && !job.Nodes && retry(`Retry ${failed} failed`, false),
     own && (job.Stopped > 0 || job.Nodes && failed > 0) && retry(`Retry ${failed + job.Stopped} ${failed ? 'failed or ' : ''}stopped`, true),
-    own && button('Remove', remove),
+    manages(job.User) && button('Remove', remove),
   ];
 }

@@ -1,4 +1,4 @@
-// The frame around the pages. A page is a function that returns {title, view, leave}.
+// The frame around the pages. A page is a function that returns {title, view, mayLeave, leave}.
 import { takeKey } from './api.js';
 import { clusterPage } from './cluster.js';
 import { containerPage } from './container.js';
@@ -9,6 +9,7 @@ import { drainPage } from './drain.js';
 import { historyPage } from './history.js';
 import { hostsPage } from './hosts.js';
 import { jobPage } from './members.js';
+import { loadChoices, saveChoices } from './memory.js';
 import { movePage } from './move.js';
 import { foldNotices, notices } from './notices.js';
 import { overviewPage } from './overview.js';
@@ -49,14 +50,19 @@ function draw() {
   main.classList.toggle('stale', state.trouble !== '');
   patch(main, state.now ? page.view() : !state.trouble && empty('Asking the cluster…'));
   dropUnseenServices();
+  saveChoices();
 }
 
-async function navigate() {
+async function navigate(event) {
+  if (page?.mayLeave?.() === false) return history.pushState(null, '', event.oldURL);
   await takeKey();
   const [, name, ...rest] = location.hash.split('/');
   page?.leave?.();
   foldNotices();
+  if (state.noticeFor !== location.hash) state.notice = '';
   if (page) main.focus();
+
+  loadChoices();
   page = (pages.get(name) ?? overviewPage)(...rest);
   document.title = page.title + ' · ddocker';
   main.replaceChildren();
@@ -64,7 +70,16 @@ async function navigate() {
   draw();
 }
 
+// A double click acts once. Its second half would repeat the action, or hit what has slid under the pointer.
+// The heading of a column takes both, which reverses the order.
+function dropSecondClick(event) {
+  if (event.detail < 2 || !event.target.closest('a, button') || event.target.closest('th')) return;
+  event.preventDefault();
+  event.stopPropagation();
+}
+
 await navigate();
+addEventListener('click', dropSecondClick, { capture: true });
 addEventListener('hashchange', navigate);
 addEventListener('storage', takeKey); // another tab has the key of a new run
 addEventListener('redraw', draw);

@@ -1,14 +1,16 @@
 // "ddocker move" as a form, with its dry run beside it, and the progress of the move.
 import { containerRow } from './actions.js';
+import { nameFields } from './advice.js';
 import { ask } from './api.js';
 import { h } from './dom.js';
 import { fieldsOf } from './fields.js';
+import { remember } from './memory.js';
 import { bar, clock, count, empty, facts, isOpen, problem, section, sentence, size } from './parts.js';
 import { recent, redraw, state, watch } from './state.js';
 
 export function movePage(name = 'without a name') {
   const path = `/ddocker/containers/${encodeURIComponent(name)}/move`;
-  const form = { Host: '', Size: '', Model: '', Count: '1' }; // Size is '' for the present one, 'own', or 'type ' and its name
+  const form = remember('form', { Host: '', Size: '', Model: '', Count: '1' }); // Size is '' for the present one, 'own', or 'type ' and its name
   const { oninput, field, select, gpuFields, chosenGPUs } = fieldsOf(form);
   let trial = {}, asked = '', typing, begun, busy = false, failure = '', changes = 0;
 
@@ -84,7 +86,7 @@ export function movePage(name = 'without a name') {
     const c = state.mine.find(c => c.Name === name), { value, error } = recent(path, 0.9, changes);
     if (error && !c) return problem(error); // it may have been removed while it moved
     const move = begun?.id > (value?.id ?? 0) ? { ...begun, stage: 'copying' } : value;
-    const head = [c && h('ul.rows.panel', containerRow(c, { ports: false })), h('div', { role: 'alert' }, problem(failure))];
+    const head = [c && h('ul.rows.panel', containerRow(c, { ports: false })), h('div', { role: 'alert' }, problem(nameFields(failure)))];
     if (c) watch(c.host.Name);
     if (['copying', 'switching', 'starting'].includes(move?.stage)) return [head, progress(move)];
     if (begun?.id && move.stage === 'done') [form.Host, form.Size, begun] = ['', '', null];
@@ -93,7 +95,7 @@ export function movePage(name = 'without a name') {
       move?.stage === 'done' && h('p.problem.solved', { role: 'status' }, `${name} moved from ${move.from} to ${move.to} at ${clock(move.ended)}.`),
       problem(move?.unstarted && 'the container could not be restarted: ' + move.unstarted),
       move?.stage === 'failed' && problem(`the move to ${move.to} ended at ${clock(move.ended)}, and ${name} stays on ${move.from}: ${move.why}`),
-      h('div.pair.even', choices(c), section('plan', 'What would be copied', null, trial.value ? verdict(trial.value) : problem(trial.error) || empty('Measuring…'))),
+      h('div.pair.even', choices(c), section('plan', 'What would be copied', null, trial.value ? verdict(trial.value) : problem(nameFields(trial.error)) || empty('Measuring…'))),
     ];
   }
 

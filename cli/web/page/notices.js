@@ -1,33 +1,19 @@
 // The user's notices, folded into one line above every page.
 import { startButton } from './actions.js';
+import { ask } from './api.js';
 import { h } from './dom.js';
 import { mayExist } from './jobs.js';
 import { keepButtons } from './keep.js';
 import { addressOf, clock, count } from './parts.js';
-import { recent, redraw, state } from './state.js';
-
-const mostDismissed = 1000;
+import { recent, redraw, state, tell } from './state.js';
 
 let isOpen = false;
-let dismissed = []; // IDs, the last dismissed first
-
-function readDismissed() {
-  try {
-    dismissed = JSON.parse(localStorage.dismissed ?? '[]');
-  } catch {
-    // Storage is turned off: they are remembered until the page is loaded again.
-  }
-  return new Set(dismissed);
-}
+const dismissed = new Set(); // the IDs that were dismissed on this page; "ddocker web" keeps them for other tabs and its next runs
 
 function dismiss(list) {
-  dismissed = [...list.map(n => n.ID), ...readDismissed()].slice(0, mostDismissed);
-  try {
-    localStorage.dismissed = JSON.stringify(dismissed);
-  } catch {
-    // See readDismissed.
-  }
+  for (const n of list) dismissed.add(n.ID);
   redraw();
+  ask('POST', '/dismissed', { body: list.map(n => n.ID) }).catch(error => tell(error.message));
 }
 
 // findSubject returns the name and the page of what a notice is about, if that still exists.
@@ -57,8 +43,9 @@ export function foldNotices() {
 // elsewhere that an agent does not answer.
 export function notices() {
   const version = state.mine.map(c => c.Standing?.Stop?.Stage ?? c.Standing?.Eviction?.Due ?? '').join(''); // a stop brings its notice at once
-  const hidden = readDismissed();
-  const list = (recent('/ddocker/notices', 5, version).value || []).filter(n => !hidden.has(n.ID)).reverse().sort((a, b) => !!b.Keep - !!a.Keep);
+  const all = recent('/ddocker/notices', 5, version).value || [], earlier = recent('/dismissed', 5).value;
+  if (!earlier) return null;
+  const list = all.filter(n => !dismissed.has(n.ID) && !earlier.includes(n.ID)).reverse().sort((a, b) => !!b.Keep - !!a.Keep);
   const toggle = () => {
     isOpen = !isOpen;
     redraw();

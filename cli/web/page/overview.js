@@ -3,10 +3,11 @@ import { containerRow } from './actions.js';
 import { h } from './dom.js';
 import { hasEnded, jobRow, progress } from './jobs.js';
 import { keeping, standingLine } from './keep.js';
-import { badge, clock, count, empty, facts, folder, gib, hostState, hue, isOpen, nameState, person, problem, room, rounded, section, shareGiB, since, size, sum } from './parts.js';
+import { remember } from './memory.js';
+import { badge, clock, count, empty, facts, folder, gib, hasWords, hostState, hue, isOpen, nameState, person, problem, room, rounded, searchBox, section, shareGiB, since, size, sum } from './parts.js';
 import { quota } from './quota.js';
 import { describeProspect, isPressing, note } from './standing.js';
-import { recent, redraw, state } from './state.js';
+import { recent, state } from './state.js';
 import { available, findShare, findStanding, listModels, tile } from './tile.js';
 
 const shortList = 6; // rows before "Show all"
@@ -57,51 +58,42 @@ function listRows(fold, containers, oldestFirst) {
 
 function yours(fold) {
   const jobs = [...state.jobs.values()].filter(job => job.User === state.now.User);
-  const older = state.now.OlderJobs > 0 && h('a', { href: '#/jobs' }, `All jobs (${state.now.OlderJobs} older)`);
+  const older = state.now.OlderJobs > 0 && h('a', { href: '#/jobs' }, 'All jobs');
   return section('yours', 'Yours', older, quota(), listRows(fold, state.mine.filter(c => !c.Job), jobs)
     || empty('You have no container. ', h('a', { href: '#/new' }, 'Create one.')));
 }
 
 // othersList returns the view of the other users' containers and jobs, for administrators.
 function othersList() {
-  const fold = folder(shortList);
-  let filter = '';
-  const oninput = event => {
-    filter = event.target.value.toLowerCase();
-    redraw();
-  };
-  const matches = (...words) => filter.split(' ').every(word => facts(...words).toLowerCase().includes(word));
+  const fold = folder(shortList), search = remember('others', { words: '' });
+  const matches = (...words) => hasWords(facts(...words), search.words);
   return () => {
     const containers = state.managed.filter(c => c.Owner !== state.now.User && !c.Job && matches(c.Name, c.Owner, c.Account, c.host.Name, c.Image, nameState(c.State), note(c.Standing)));
     const jobs = [...state.jobs.values()].filter(job => job.User !== state.now.User && matches(job.Name, job.User, job.Account));
-    return section('others', "Other users' containers and jobs", h('input', { type: 'search', placeholder: 'Search: user, host, idle…', 'aria-label': 'Search containers', oninput }),
-      listRows(fold, containers, jobs) || empty(filter ? 'Nothing matches.' : 'Other users have no containers.'));
+    return section('others', "Other users' containers and jobs", searchBox(search, 'Search containers', 'Search: user, host, idle…'),
+      listRows(fold, containers, jobs) || empty(search.words ? 'Nothing matches.' : 'Other users have no containers.'));
   };
 }
 
 // Racks shows each host's GPUs. A host's row is described again only when the host, the filter or the minute changes,
 // or with a keep.
 class Racks {
-  filter = '';
+  search = remember('racks', { words: '' });
   rows = new WeakMap();
 
   view() {
-    const stamp = [this.filter, state.now.Time.slice(0, 16), ...keeping].join();
+    const stamp = [this.search.words, state.now.Time.slice(0, 16), ...keeping].join();
     const rows = state.now.Hosts.map(host => {
       if (this.rows.get(host)?.stamp !== stamp) this.rows.set(host, { stamp, row: this.row(host) });
       return this.rows.get(host).row;
     }).filter(Boolean);
-    const oninput = event => {
-      this.filter = event.target.value.trim().toLowerCase();
-      redraw();
-    };
     return section('cards', 'GPUs by host', [h('span.soft.grow', 'Graphs show the utilization of the last hour'),
-      h('input', { type: 'search', placeholder: 'Filter: user, model, free…', 'aria-label': 'Filter', oninput })],
+      searchBox(this.search, 'Filter', 'Filter: user, model, free…')],
       rows.length ? h('div.panel', rows) : empty('Nothing matches.'));
   }
 
   row(host) {
-    const matches = (...words) => facts(host.Name, ...words).toLowerCase().includes(this.filter);
+    const matches = (...words) => hasWords(facts(host.Name, ...words), this.search.words);
     const cards = host.Cards.filter(c => matches(c.Model, c.Profile, c.Owner, c.Container, ...(c.Shares ?? []).flatMap(s => [s.Name, s.Owner, s.Account]), note(findStanding(c, host)), (c.State !== 'free' || available(c, host)) && c.State));
     const cardless = host.Containers.filter(c => c.State === 'running' && !host.Cards.some(card => card.Container === c.Name || findShare(card, c.Name)) && matches(c.Name, c.Owner, c.Account, note(c.Standing)));
     const [pressing, others] = [cardless.filter(c => isPressing(c.Standing)), cardless.filter(c => !isPressing(c.Standing))];

@@ -38,7 +38,10 @@ export const until = time => time && (minutesSince(time) > 0 ? 'past its time li
 export const room = time => (!time ? 'time unknown' : minutesSince(time) > -1 ? 'soon' : 'about ' + clock(time));
 export const facts = (...list) => list.filter(one => one && one !== '-').join(' · ');
 
-// matchesWords reports whether a text has all words of a filter. A number or a NAME=VALUE must be there whole: lr=0.1 is not lr=0.15.
+// hasWords reports whether a text has all words of a filter, in any order and case.
+export const hasWords = (text, filter) => filter.toLowerCase().split(' ').every(word => text.toLowerCase().includes(word));
+
+// matchesWords is hasWords for a text with values. A number or a NAME=VALUE must be there whole: lr=0.1 is not lr=0.15.
 export function matchesWords(text, filter) {
   const lower = text.toLowerCase();
   return filter.toLowerCase().split(' ').every(word => {
@@ -78,6 +81,15 @@ export const problem = text => text && h('p.problem', sentence(text));
 export const entry = (title, ...body) => h('div', h('dt', title), h('dd', body));
 export const downloadButton = (text, path, label) => h('button', { onclick: () => download(path).catch(error => tell(error.message)), 'aria-label': label }, text);
 export const bar = (part, whole) => h('span.bar', { vars: { part: whole > 0 ? part / whole : 0 } });
+
+// searchBox keeps what is typed in search.words.
+export function searchBox(search, label, placeholder) {
+  const oninput = event => {
+    search.words = event.target.value;
+    redraw();
+  };
+  return h('input', { type: 'search', value: search.words, placeholder, 'aria-label': label, oninput });
+}
 
 // folder returns a function that shows the first rows of a list, those for which always is true, and a button
 // for the others.

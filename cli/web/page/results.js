@@ -1,6 +1,7 @@
 // The results of one or several jobs, as a table and a plot. "ddocker web" makes the table, as it does for "ddocker jobs".
 import { h } from './dom.js';
 import { askSeldom } from './jobs.js';
+import { remember } from './memory.js';
 import { badge, problem, section, sentence } from './parts.js';
 import { plot, readNumber } from './plot.js';
 import { recent, redraw, state } from './state.js';
@@ -42,7 +43,7 @@ const choices = new Map(); // by the jobs' names, so that they outlast a look at
 
 // showResults returns a function that gives the {table, plot} of some jobs or patterns. It takes the job if there is just one.
 export function showResults(...names) {
-  const chosen = choices.get(names.join()) ?? { sort: '', isDescending: false, all: false, x: '', y: '', mean: [] };
+  const chosen = remember('results', choices.get(names.join()) ?? { sort: '', isDescending: false, all: false, x: '', y: '', mean: [] });
   choices.set(names.join(), chosen);
 
   function choose(fields) {

@@ -9,6 +9,7 @@ export const state = {
   trouble: '', // why now is out of date
   notice: '', // the outcome of the user's last action
   good: false, // it is no complaint
+  noticeFor: '', // the address of the page that shows it
 };
 
 // manages reports whether the user may read the logs of what belongs to owner, and stop it. The agent checks that, too.
@@ -19,8 +20,8 @@ export const readsJob = job => job && (manages(job.User) || job.Shared);
 
 export const redraw = () => dispatchEvent(new Event('redraw'));
 
-export function tell(notice, { good = false } = {}) {
-  Object.assign(state, { notice, good });
+export function tell(notice, { good = false, noticeFor = location.hash } = {}) {
+  Object.assign(state, { notice, good, noticeFor });
   redraw();
 }
 

@@ -2,7 +2,8 @@
 import { ask } from './api.js';
 import { diskRow } from './disks.js';
 import { h } from './dom.js';
-import { addressOf, badge, clock, count, empty, facts, person, problem, section, since, size, sum } from './parts.js';
+import { remember } from './memory.js';
+import { addressOf, badge, clock, count, empty, facts, hasWords, person, problem, searchBox, section, since, size, sum } from './parts.js';
 import { approve, askPlan, sealed } from './plan.js';
 import { manages, redraw, state, tell } from './state.js';
 
@@ -127,7 +128,7 @@ function bytesOn(item, host) {
 
 // storagePage begins with the items of all hosts, or of the one with this name.
 export function storagePage(firstHost = '') {
-  const filter = { host: firstHost, kind: '', words: '' }, leaving = new AbortController();
+  const filter = remember('items', { host: firstHost, kind: '', words: '' }), leaving = new AbortController();
   let answer, measuredAt, error, isMeasuring, showsCode, shown = pageLength;
 
   async function measure() {
@@ -161,12 +162,12 @@ export function storagePage(firstHost = '') {
     const select = (field, values) => h('select', { 'aria-label': 'Filter by ' + field, oninput: set(field) },
       ['', ...values].map(value => h('option', { value, selected: value === filter[field] }, value || `All ${field}s`)));
     return h('div.buttons', select('kind', kinds), select('host', hosts),
-      h('input', { type: 'search', placeholder: state.now.Admin ? 'Search: name, user…' : 'Search by name', 'aria-label': 'Search items', oninput: set('words') }));
+      searchBox(filter, 'Search items', state.now.Admin ? 'Search: name, user…' : 'Search by name'));
   }
 
   function matches(item) {
     if (filter.kind && item.Kind !== filter.kind || filter.host && !Object.hasOwn(item.Sizes, filter.host)) return false;
-    return filter.words.toLowerCase().split(' ').every(word => `${item.Name} ${item.Owner} ${item.Project ?? ''}`.toLowerCase().includes(word));
+    return hasWords(facts(item.Name, item.Owner, item.Project), filter.words);
   }
 
   function items(hosts) {

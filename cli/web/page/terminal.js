@@ -1,5 +1,6 @@
 // A shell in a container, on xterm.js, which is loaded when it is first needed.
 import { stream } from './api.js';
+import { redraw } from './state.js';
 
 const piece = 16 << 10; // bytes of a message: the server takes no long ones
 
@@ -18,7 +19,11 @@ function setAttribute(name, value) {
   else Element.prototype.setAttribute.call(this, name, value);
 }
 
-async function run(element, id, ended, closed) {
+// isBusy reports whether a program of the user may be running.
+const isBusy = screen => screen.isUsed && !screen.ended;
+
+async function run(screen, id, ended, closed) {
+  const { element } = screen;
   const [{ Terminal }, { FitAddon }] = await Promise.all([import('./xterm/xterm.mjs'), import('./xterm/addon-fit.mjs')]);
   if (closed.aborted) return;
   const { fontFamily, backgroundColor, color } = getComputedStyle(element);
@@ -39,12 +44,14 @@ async function run(element, id, ended, closed) {
     const bytes = new TextEncoder().encode(text);
     for (let at = 0; at < bytes.length; at += piece) shell.send(bytes.subarray(at, at + piece));
   });
+  terminal.onKey(() => { screen.isUsed = true; });
+  element.addEventListener('paste', () => { screen.isUsed = true; }, { capture: true });
   terminal.attachCustomKeyEventHandler(event => !(event.shiftKey && event.key === 'Tab'));
   terminal.focus();
   const sizes = new ResizeObserver(() => fit.fit());
   sizes.observe(element);
   // Ctrl-W deletes a word in a shell, but closes the tab here.
-  addEventListener('beforeunload', event => element.contains(document.activeElement) && event.preventDefault(), { signal: closed });
+  addEventListener('beforeunload', event => (isBusy(screen) || element.contains(document.activeElement)) && event.preventDefault(), { signal: closed });
   closed.onabort = () => {
     sizes.disconnect();
     shell.close();
@@ -54,9 +61,20 @@ async function run(element, id, ended, closed) {
   };
 }
 
-export function showTerminal(id, ended) {
-  const element = Object.assign(document.createElement('div'), { className: 'screen shell' });
+export function showTerminal(id) {
   const closing = new AbortController();
-  run(element, id, ended, closing.signal).catch(error => ended(error.message));
-  return { element, hint: 'Shift+Tab moves the focus out of the terminal. The shell ends when you leave this page.', close: () => closing.abort() };
+  const screen = {
+    element: Object.assign(document.createElement('div'), { className: 'screen shell' }),
+    hint: 'Shift+Tab moves the focus out of the terminal. The shell ends when you leave this page.',
+    mayClose: () => !isBusy(screen) || confirm('Leave the terminal? The shell ends, and so does any program that runs in it.'),
+    close: () => closing.abort(),
+  };
+
+  function ended(error) {
+    screen.ended = error || 'the shell has ended';
+    redraw();
+  }
+
+  run(screen, id, ended, closing.signal).catch(error => ended(error.message));
+  return screen;
 }

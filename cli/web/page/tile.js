@@ -21,8 +21,10 @@ export function listModels() {
       models.set(m.name, m);
       m.all++;
       if (available(card, host)) m.free++;
-      if (card.Shares && !card.Reserved && isOpen(host)) m.left = Math.max(m.left, card.FreeForShares ?? 0);
-      const ends = isOpen(host) ? [card.Until, findStanding(card, host)?.Stop?.At] : [];
+      if (!isOpen(host) || card.Reason) continue; // nobody gets it when its holder has ended
+
+      if (card.Shares && !card.Reserved) m.left = Math.max(m.left, card.FreeForShares ?? 0);
+      const ends = [card.Until, findStanding(card, host)?.Stop?.At];
       m.next = Math.min(m.next, ...ends.filter(time => minutesSince(time) < 0).map(time => new Date(time)));
     }
   }
@@ -35,7 +37,7 @@ export function tile(card, host) {
   const unused = !standing?.AsleepSince && minutesSince(card.Idle) >= 10 && 'GPU unused for ' + since(card.Idle);
   const held = card.State === 'held';
   const kind = held ? 'held' : available(card, host) ? 'free' : 'closed';
-  const title = held ? card.Container ?? (card.Shares ? count(card.Shares.length, 'share') : 'In use') : kind === 'free' ? 'Free' : { free: 'Unavailable', busy: 'Busy', lost: 'Lost' }[card.State] ?? 'Unknown';
+  const title = held ? card.Container ?? (card.Shares ? count(card.Shares.length, 'share') : 'In use') : kind === 'free' ? 'Free' : { busy: 'Busy', lost: 'Lost', drained: 'Drained' }[card.State] ?? 'Unavailable';
   const memory = card.Memory && (kind === 'free' || card.Used === undefined ? '' : gib(card.Used) + '/') + gib(card.Memory) + ' GiB';
   const sensors = facts(card.Container, card.Model, card.Temperature && card.Temperature + ' °C', card.Power && Math.round(card.Power / 1000) + ' W');
   return h('li.tile', { key: card.UUID, class: card.Shares ? 'shared' : kind, vars: { hue: hue(holder?.Account ?? card.Owner) }, title: sensors },
