@@ -1,6 +1,8 @@
 // For administrators: "ddocker node drain --move", and how far it has come.
 import { ask } from './api.js';
 import { h } from './dom.js';
+import { fieldsOf } from './fields.js';
+import { remember } from './memory.js';
 import { badge, clock, count, empty, facts, folder, problem, section, sentence } from './parts.js';
 import { approve, askPlan } from './plan.js';
 import { describeEviction, describeOrder } from './standing.js';
@@ -11,7 +13,8 @@ const ranks = ['stays', 'retried', 'moves', 'runs', 'next', 'moved'];
 
 export function drainPage(name = 'without a name') {
   const path = `/ddocker/nodes/${encodeURIComponent(name)}/evacuation`;
-  const fold = folder(shortList), form = {};
+  const fold = folder(shortList), form = remember('form', {});
+  const { oninput, field } = fieldsOf(form);
   let failure = '', changes = 0;
 
   async function change(method, query = {}) {
@@ -20,10 +23,12 @@ export function drainPage(name = 'without a name') {
     redraw();
   }
 
+  const send = query => change('POST', { ...query, reason: form.Reason });
+
   // order asks first. A deadline stops the running containers, so it holds only for those that the question has listed.
   async function order(question, query) {
     const plan = await askPlan('POST', [path]);
-    if (approve(question, plan)) await change('POST', query.by === 'never' ? query : { ...query, 'expect-plan': plan.Seal });
+    if (approve(question, plan)) await send(query.by === 'never' ? query : { ...query, 'expect-plan': plan.Seal });
   }
 
   async function submit() {
@@ -32,7 +37,7 @@ export function drainPage(name = 'without a name') {
     switch (form.By) {
       case 'now': return order(`Stop and move all running containers of ${name} now? ${loss}`, { by: state.now.Time, typed: 'now' });
       case 'never': return order(`Drain ${name}, and move its running containers when they have stopped? ${others}`, { by: 'never' });
-      case '': return change('POST', { by: '' });
+      case '': return send({ by: '' });
     }
     if (!(at > new Date(state.now.Time))) throw new Error('that time has passed: choose a later one, or Now');
     return order(`Drain ${name}, and stop and move its running containers at ${clock(at)}? ${loss} ${others}`, { by: at.toISOString() });
@@ -44,11 +49,6 @@ export function drainPage(name = 'without a name') {
       failure = error.message;
       redraw();
     });
-  }
-
-  function oninput({ target }) {
-    form[target.name] = target.value;
-    redraw();
   }
 
   const choice = (value, text) => h('label.choice', { key: value }, h('input', { type: 'radio', name: 'By', value, checked: form.By === value }), text);
@@ -82,12 +82,14 @@ export function drainPage(name = 'without a name') {
     const { value: e, error } = recent(path, 1.5, changes);
     if (!e) return problem(error) || empty('Asking the cluster…');
     if (form.By === undefined || form.By === '' && !e.Order?.Due) form.By = e.Order?.Due ? '' : 'never';
+    form.Reason ??= state.now.Hosts.find(host => host.Name === name)?.DrainReason ?? '';
     return h('div.pair',
       section('order', 'Empty ' + name, null, h('form.panel', { oninput, onsubmit },
         h('p', e.Order ? `${e.Order.By} has drained ${name}: ${describeOrder(e.Order)}.`
           : 'A drained host takes no new containers. Stopped and queued containers move to other hosts with their files. The owners of running containers get a notice.'),
         h('fieldset', h('legend', 'Move running containers'), e.Order?.Due && choice('', 'As ordered'), choice('never', 'When they have stopped'), choice('time', 'At a time'), choice('now', 'Now')),
         form.By === 'time' && h('label.field', h('span', 'Stop and move them at'), h('input', { type: 'datetime-local', name: 'Time', required: true, value: form.Time })),
+        field('Reason that users see (optional)', 'Reason', { placeholder: 'such as: new driver, back on Monday' }),
         h('div.buttons', h('button.primary', e.Order ? 'Apply and retry all' : 'Drain and move'),
           e.Order && h('button', { type: 'button', onclick: () => change('DELETE') }, 'Stop moving')),
         h('div', { role: 'alert' }, problem(failure || error)))),

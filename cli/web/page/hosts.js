@@ -6,10 +6,16 @@ import { describeOrder } from './standing.js';
 import { state, tell } from './state.js';
 import { available } from './tile.js';
 
+const change = (host, verb, query) => ask('POST', `/ddocker/nodes/${encodeURIComponent(host.Name)}/${verb}?` + new URLSearchParams(query))
+  .then(() => tell(''), error => tell(error.message));
+
+function drain(host) {
+  const reason = prompt(`Drain ${host.Name}? It will take no new containers. Running containers are not stopped.\n\nReason that users see (optional):`);
+  if (reason !== null) change(host, 'drain', { reason });
+}
+
 export function drainButtons(host) {
-  const verb = host.Drained ? 'Activate' : 'Drain';
-  const onclick = () => (host.Drained || confirm(`Drain ${host.Name}? It will take no new containers. Running containers are not stopped.`))
-    && ask('POST', `/ddocker/nodes/${encodeURIComponent(host.Name)}/${verb.toLowerCase()}`).then(() => tell(''), error => tell(error.message));
+  const [verb, onclick] = host.Drained ? ['Activate', () => change(host, 'activate')] : ['Drain', () => drain(host)];
   return h('div.buttons', h('button', { onclick, 'aria-label': `${verb} ${host.Name}` }, verb),
     h('a.button', { href: '#/drain/' + host.Name, 'aria-label': 'Moves from ' + host.Name }, host.Order ? 'Moves' : 'Move all…'));
 }

@@ -1,7 +1,7 @@
 // What goes wrong in a lab. Each play stands alone, and mends what it has broken.
 const assert = require('assert');
 const { execFileSync } = require('child_process');
-const { adminAddress, agree, click, go, lab, load, look, member, memberAddress, save, see, sleeper } = require('../tools.js');
+const { adminAddress, agree, click, ddocker, go, lab, load, look, member, memberAddress, save, see, sleeper } = require('../tools.js');
 
 const on = host => ['-l', 'ddocker.node=' + host];
 const ticker = ['busybox', 'sh', '-c', 'trap exit TERM; echo first line; sleep 999 & wait'];
@@ -172,6 +172,19 @@ module.exports = {
     await click(alice, 'Back to the overview');
   },
 
+  async 'trouble: a GPU that is drained or withheld is not free, and says why'(alice) {
+    const titan = 'gpu mem=12288 util=0 model=NVIDIA TITAN Xp';
+    ddocker('node', 'drain', 'h1', '--gpu', '0', '--reason', 'its fan rattles');
+    lab('gpus', '1', titan, titan.replace('gpu', 'gpu fabric=2'), titan);
+    await see(alice, '.tile.closed', /^0 .*Drained.*its fan rattles/);
+    await see(alice, '.tile.closed', /^1 .*Unavailable.*withheld: its NVLink fabric is not ready/);
+    await see(alice, '#free li', /1TITAN Xp/);
+    await look(alice, 'closed-gpus');
+    ddocker('node', 'activate', 'h1', '--gpu', '0');
+    lab('gpus', '1', titan, titan, titan);
+    await see(alice, '#free li', /3TITAN Xp/);
+  },
+
   async 'trouble: a drain moves what runs and what rests, with its files'(alice, open) {
     member('run', '-d', '--name', 'busy', '-v', 'thesis:/v', ...on('h2'), 'busybox', 'sh', '-c', 'trap exit TERM; echo start >>/v/starts; busybox cat /v/starts; echo up; sleep 999 & wait');
     member('run', '--name', 'resting', ...on('h2'), 'busybox', 'sh', '-c', 'echo kept >/f');
@@ -182,6 +195,7 @@ module.exports = {
     await click(carol, 'Hosts');
     await click(carol, 'Moves from h2');
     await carol.getByLabel('Now').check();
+    await carol.getByLabel('Reason').fill('<b>new</b> fans');
     assert.match(await agree(carol, 'Drain and move'), /^Stop and move all running containers of h2 now\?.*busy/s);
     for (const name of ['busy', 'resting']) await see(carol, `#evacuees [data-name=${name}]`, /moved.*alice · to h[13]/);
     await see(carol, '#evacuees [role=status]', /^(\d+) of \1 containers moved/);
@@ -190,6 +204,8 @@ module.exports = {
     await see(alice, '[data-name=busy]', /running.*h[13]/);
     await see(alice, 'pre', /start\s+start\s+up/);
     assert.match(member('cp', 'resting:/f', '-').toString(), /kept/);
+    await click(alice, 'Overview');
+    await see(alice, '.rack', /h2drained.*carol.*<b>new<\/b> fans/);
     await click(carol, 'Hosts');
     await click(carol, 'Activate h2');
     await carol.close();
