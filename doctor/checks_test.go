@@ -63,6 +63,7 @@ func TestOneHost(t *testing.T) {
 		"only the cause":         {Facts{GPUs: gpu.State{Known: true, GPUs: []gpu.GPU{{Unavailable: gpu.Upgraded, Fault: gpu.FaultUpgraded}}}, Toolkit: sched.ParseUnavailability("withheld: no driver")}, "driver: * $ reboot"},
 		"bus":                    {Facts{GPUs: device, Bus: []BusGPU{{"0000:3b:00.0", "nvidia", false}, {"0000:01:00.0", "nouveau", true}, {"0000:5e:00.0", "nvidia", true}}}, "cards: the GPU at 0000:5e:00.0 * $ reboot"},
 		"no module for CUDA":     {closed(gpu.GPU{Unavailable: gpu.NoUVM, Fault: gpu.FaultNoUVM}), "driver: * nvidia-uvm is not loaded $ modprobe nvidia-uvm"},
+		"no fabric":              {closed(gpu.GPU{Index: "3", Unavailable: gpu.NoFabric, Fault: gpu.FaultNoFabric}), "cards: GPU 3 * fabric is not ready $ systemctl enable --now nvidia-fabricmanager"},
 		"leak":                   {leaked(worker), "cards: GPU 0 is busy: 11409 of its 12288 MiB * python (pid 7, root) in container nb (bob) $ ps -f -p 7"},
 		"leak without a process": {leaked(), "cards: GPU 0 is busy: * no other process that has the GPU open $"},
 		"CDI without root":       {Facts{GPUs: device, WithoutRoot: true, CDI: "permission denied", Describe: "mend it"}, "toolkit: an agent without root * GPUs $"},

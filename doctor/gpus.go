@@ -63,7 +63,7 @@ func gpuFaults(f *Facts) (found []complaint) {
 	shown := map[string]bool{} // UUIDs and addresses
 	for _, g := range f.GPUs.GPUs {
 		shown[g.UUID], shown[g.Of], shown[gpu.KernelAddress(g.Bus)] = true, true, true
-		if g.Unavailable != "" && g.Fault != gpu.FaultUpgraded && g.Fault != gpu.FaultNoUVM {
+		if g.Unavailable != "" && g.Fault != gpu.FaultUpgraded && g.Fault != gpu.FaultNoUVM && g.Fault != gpu.FaultNoFabric {
 			whole, _, _ := strings.Cut(g.Index, ":")
 			remedy := endsContainers
 			if g.Fault == gpu.FaultNeedsReset {
@@ -77,6 +77,7 @@ func gpuFaults(f *Facts) (found []complaint) {
 		}
 	}
 	found = slices.Compact(found) // the MIG devices of one GPU
+	found = append(found, fabricFaults(f)...)
 	for _, leak := range f.Leaks {
 		found = append(found, leakFault(leak))
 	}
@@ -109,6 +110,28 @@ func gpuFaults(f *Facts) (found []complaint) {
 		found = append(found, one(which+" the driver does not show it", "reboot", rebootAdvice)...)
 	}
 	return found
+}
+
+// fabricFaults proposes no restart of a running service, because that ends the programs on the host's other GPUs.
+func fabricFaults(f *Facts) []complaint {
+	var indexes []string
+	why := ""
+	for _, g := range f.GPUs.GPUs {
+		if g.Fault == gpu.FaultNoFabric {
+			indexes, why = append(indexes, g.Index), cmp.Or(why, g.Unavailable)
+		}
+	}
+	if len(indexes) == 0 {
+		return nil
+	}
+
+	problem := "GPU " + indexes[0] + " is unavailable: " + why
+	if len(indexes) > 1 {
+		problem += "; likewise GPU " + strings.Join(indexes[1:], ", ")
+	}
+	return one(problem, "systemctl enable --now nvidia-fabricmanager",
+		`its package must have the version of the driver, `+f.GPUs.Driver+`, and "journalctl -u nvidia-fabricmanager" says why it fails; `+
+			"in a rack such as an NVL72 the switch trays run it, as part of NMX-C; in a virtual machine, ask its provider")
 }
 
 // leakFault proposes no kill, because an open device file does not prove that a process holds the memory.

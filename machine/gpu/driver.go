@@ -37,6 +37,7 @@ type driver struct {
 	library string
 	xids    xids
 	uvm     uvmLoader
+	fabric  fabric
 	// dev is the directory of device files, "/dev"; empty: none is made. Files has their names, by number.
 	dev   string
 	files map[string]string
@@ -115,6 +116,7 @@ func (d *driver) read() (report, error) {
 	d.watchXids(devices)
 	outdated := d.outdated()
 	d.readVersions()
+	d.readFabric()
 	r := report{GPUs: []GPU{}, Driver: d.version, CUDA: d.cuda, Unchecked: skipsRequirements(d.toolkit)}
 	r.Recoveries = d.readRecoveries(devices)
 	d.xids.recoveries = r.Recoveries
@@ -134,6 +136,8 @@ func (d *driver) read() (report, error) {
 			gpu.Unavailable, gpu.Fault = outdated, FaultUpgraded
 		} else if d.lacksUVM(&gpu) {
 			gpu.Unavailable, gpu.Fault = d.uvm.reason(), FaultNoUVM
+		} else if why := d.whyNoFabric(v); why != "" {
+			gpu.Unavailable, gpu.Fault = why, FaultNoFabric
 		}
 		r.GPUs, kept = append(r.GPUs, gpu), append(kept, v.gpu)
 	}

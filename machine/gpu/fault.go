@@ -21,11 +21,12 @@ const (
 	FaultNeedsReset  Fault = "needs-reset"  // a GPU is lost, or has had a fatal error
 	FaultNeedsReboot Fault = "needs-reboot" // the driver says that a reset will not help
 	FaultNoUVM       Fault = "no-uvm"       // the kernel lacks the module that CUDA needs
+	FaultNoFabric    Fault = "no-fabric"    // the GPU has not joined the fabric of its NVSwitches
 )
 
 // StopsPrograms reports whether no new program could compute on a GPU with this fault.
 func (f Fault) StopsPrograms() bool {
-	return f == FaultNoUVM || f == FaultNeedsReset || f == FaultNeedsReboot
+	return f == FaultNoUVM || f == FaultNoFabric || f == FaultNeedsReset || f == FaultNeedsReboot
 }
 
 // Reasons of faults, or their beginnings.
@@ -35,6 +36,7 @@ const (
 	Upgraded  = "the NVIDIA driver was upgraded"
 	NoLibrary = "the host has an NVIDIA GPU, but " + nvmlFile + " of its driver is missing"
 	NoUVM     = "no program can compute, because the kernel module " + uvmModule + " is not loaded"
+	NoFabric  = "its NVLink fabric is not ready"
 	NoParts   = "it is in MIG mode but has no MIG device"
 )
 

@@ -237,7 +237,8 @@ func (n *Inventory) reasons(v *gpuView, now time.Time) map[string]reason {
 		was, leak := n.gpus.unavailable[g.UUID], n.gpus.watches[g.UUID].leak
 		doubtful = doubtful || leak == leakSuspected
 		if g.Unavailable != "" {
-			why[g.UUID] = reason{sched.Unavailability{Fault: sched.GPUWithheld, Why: g.Unavailable}, g.Fault == gpu.FaultNoUVM}
+			isUsualAtBoot := g.Fault == gpu.FaultNoUVM || g.Fault == gpu.FaultNoFabric
+			why[g.UUID] = reason{sched.Unavailability{Fault: sched.GPUWithheld, Why: g.Unavailable}, isUsualAtBoot}
 		} else if tried := n.gpus.notGiven(g.UUID); !tried.IsZero() {
 			if n.gpus.trial.hasResult() || registered {
 				why[g.UUID] = tried

@@ -58,6 +58,7 @@ class Recording:
         first = parts[0] if parts else gpu  # a divided GPU is asked under the index of a MIG device
         bus = self.value("DeviceGetPciInfo", gpu) or self.value("DeviceGetPciInfo", first)
         nodes = self.value("DeviceGetMemoryAffinity", gpu, [0])[0]
+        fabric = self.value("DeviceGetGpuFabricInfo", gpu) or self.value("DeviceGetGpuFabricInfoV", gpu, {})
         gone = next((a["Code"] for a in self.answers if a.get("GPU") == gpu and a["Code"] in GONE), None)
         yield line(
             "gpu",
@@ -71,6 +72,8 @@ class Recording:
             bus=bus.split(":")[1] if bus else None,
             numa=nodes.bit_length() - 1 if nodes else None,
             samples=NOT_SUPPORTED if self.code("DeviceGetSamples", gpu) == NOT_SUPPORTED else None,
+            fabric=fabric.get("State") or None,
+            status=fabric.get("Status") or None,
             fault=self.code("DeviceGetHandleByIndex", gpu) or gone,
             model=self.value("DeviceGetName", first, "unknown").split(" MIG ")[0],
         )

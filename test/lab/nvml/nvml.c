@@ -9,9 +9,10 @@
 //	cuda VERSION                  12.4
 //	gpu [uuid= mem= used= util= temp= power= numa= bus= xid= recovery=ACTION fault=ERROR] [model=NAME to the end of the line]
 //	gpu [reserved=]               the driver's part of mem, beside used; both default to the model's: see sizes
-//	gpu [brand=NAME arch=8.6]     as images name them: tesla, geforce, nvidia ...; without them by the model, and 6.1
+//	gpu [brand=NAME arch=8.6]     as images name them: tesla, geforce, nvidia ...; without them by the model
 //	gpu [bursts=N samples=ERROR]  each new N is a kernel that only the driver's samples show; ERROR 3: it keeps none
 //	gpu [mode=N unified=1]        its nvmlComputeMode_t, 3 is "exclusive process"; it has no memory of its own
+//	gpu [fabric=STATE status=ERROR]   its NVLink fabric: 0 it has none, 1 not started, 2 in progress, 3 completed with that status
 //	gpu [limits=ERROR]            setting a memory limit fails; -1: it succeeds without effect
 //	mig [gpu=INDEX uuid= mem= used=] model=…     a device of the last gpu, or of that index
 //	process pid= [gpu=INDEX mig=INDEX mem= type=C|G|C+G]   uses the last gpu or mig, or that one
@@ -43,7 +44,7 @@ enum { MOST_GPUS = 16, MOST_MIGS = 8, MOST_LINES = 128, WHOLE = -1 };
 
 struct card {
 	int lost, xid, recovery, numa, temp, power, util, bursts, samples;
-	int mode, unified, limits;
+	int mode, unified, limits, fabric, status;
 	unsigned bus;
 	unsigned long long mem, reserved, used;
 	char uuid[80], model[96];
@@ -135,6 +136,18 @@ static const struct size *size_of(const char *model) {
 	}
 }
 
+// arch_of returns the compute capability of a model. All others have that of a TITAN Xp.
+static const char *arch_of(const char *model) {
+	static const char *const known[][2] = {
+		{"V100", "7.0"}, {"T4", "7.5"}, {"RTX 20", "7.5"}, {"TITAN RTX", "7.5"}, {"A100", "8.0"}, {"RTX 30", "8.6"}, {"RTX A", "8.6"},
+		{"A10", "8.6"}, {"A40", "8.6"}, {"RTX 40", "8.9"}, {"L4", "8.9"}, {"H100", "9.0"}, {"H200", "9.0"}, {"B200", "10.0"},
+		{"RTX 50", "12.0"}, {"GB10", "12.1"},
+	};
+	for (size_t i = 0; i < sizeof known / sizeof *known; i++)
+		if (strstr(model, known[i][0])) return known[i][1];
+	return "6.1";
+}
+
 static void read_card(const char *line, int gpu, int mig) {
 	char host[32] = "host", bus[32];
 	gethostname(host, sizeof host - 1);
@@ -146,7 +159,7 @@ static void read_card(const char *line, int gpu, int mig) {
 	value(line, "model", c->model, sizeof c->model);
 	if (!value(line, "brand", c->brand, sizeof c->brand))
 		strcpy(c->brand, strstr(c->model, "TITAN") ? "titan" : strstr(c->model, "GeForce") ? "geforce" : strstr(c->model, "Tesla") ? "tesla" : "nvidia");
-	if (!value(line, "arch", c->arch, sizeof c->arch)) strcpy(c->arch, "6.1");
+	if (!value(line, "arch", c->arch, sizeof c->arch)) strcpy(c->arch, arch_of(c->model));
 	c->mem = (unsigned long long)number(line, "mem", size_of(c->model)->mem) << 20;
 	c->reserved = (unsigned long long)number(line, "reserved", size_of(c->model)->reserved) << 20;
 	c->used = (unsigned long long)number(line, "used", 0) << 20;
@@ -161,6 +174,8 @@ static void read_card(const char *line, int gpu, int mig) {
 	c->mode = (int)number(line, "mode", 0);
 	c->unified = (int)number(line, "unified", 0);
 	c->limits = (int)number(line, "limits", 0);
+	c->fabric = (int)number(line, "fabric", 0);
+	c->status = (int)number(line, "status", 0);
 	c->lost = (int)number(line, "fault", 0);
 	c->bus = value(line, "bus", bus, sizeof bus) ? (unsigned)strtoul(bus, NULL, 16) : 0x3b + (unsigned)gpu;
 }
@@ -546,6 +561,12 @@ nvmlReturn_t nvmlDeviceGetProcessUtilization(nvmlDevice_t d, nvmlProcessUtilizat
 	}
 	*count = n;
 	return !tells ? NVML_ERROR_NOT_SUPPORTED : !n ? NVML_ERROR_NOT_FOUND : n > room ? NVML_ERROR_INSUFFICIENT_SIZE : NVML_SUCCESS;
+}
+
+nvmlReturn_t nvmlDeviceGetGpuFabricInfo(nvmlDevice_t d, nvmlGpuFabricInfo_t *info) {
+	FIND(d);
+	*info = (nvmlGpuFabricInfo_t){.state = (nvmlGpuFabricState_t)CARD(d)->fabric, .status = (nvmlReturn_t)CARD(d)->status};
+	return NVML_SUCCESS;
 }
 
 // Each field has its own result. The only known field is the recovery action.
