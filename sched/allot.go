@@ -8,7 +8,7 @@ const lastPort = 65535
 // Allocate computes the grant for a request on a host:
 //
 //   - whole physical cores, in one NUMA node if possible
-//   - the GPUs that are closest to each other and to those cores; for a share, the fullest shared GPU
+//   - among the smallest GPUs that will do, those closest to each other and to those cores; for a share, the fullest shared GPU
 //   - the ports that the request names; for ports that the cluster chooses, the lowest free
 //     ones from first up
 //
@@ -60,7 +60,7 @@ func allotDevices(h *Host, r *Request) (cores CPUSet, gpus []string) {
 		isNear := func(way pin) bool { return way.cores.Intersects(h.GPUs[gpu].Near) }
 		cores, devices = ways[max(0, slices.IndexFunc(ways, isNear))].cores, []int{gpu}
 	case len(r.GPUs) > 0:
-		choice := newChoice(h.closing(h.unsuitedGPUs(r)), r.GPUs)
+		choice := newChoice(h.closing(h.unsuitedGPUs(r)).upTo(h.GPUSize(r)), r.GPUs)
 		for i, way := range ways {
 			if set, cost := choice.beside(way.cores, mostSteps/len(ways)); i == 0 || cost < least {
 				cores, devices, least = way.cores, set, cost

@@ -24,6 +24,8 @@ type Host struct {
 	// Buffer is the part that stays free for the machine itself.
 	Buffer Buffer
 	Held   Held
+	// IgnoresSizes means that small GPUs are not preferred: see [Host.GPUSize].
+	IgnoresSizes bool `json:"-"`
 }
 
 // GPU is a device that a container can get: a physical GPU, or a MIG device of one.

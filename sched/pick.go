@@ -15,6 +15,7 @@ type Load struct {
 //
 //   - hosts that meet more of the rules that the request prefers
 //   - for a share, hosts on which it joins a fuller shared GPU
+//   - hosts on which it gets smaller GPUs
 //   - hosts with fewer free GPUs: idle GPUs stay free for requests that need them, and
 //     large free groups of GPUs for requests that need many
 //   - emptier hosts, so that containers spread; a second of waiting for the image counts
@@ -32,7 +33,7 @@ func Pick(hosts []*Host, load func(id string) Load, r *Request, n int) ([]*Host,
 		}
 		c := ranked{host: h, unmet: r.CountUnmet(h, true), slack: h.Slack(r)}
 		if c.slack == NoSlack {
-			c.spare = h.FreeGPUs("")
+			c.size, c.spare = h.GPUSize(r), h.FreeGPUs("")
 		}
 		var known Load
 		if load != nil {
@@ -67,6 +68,7 @@ type ranked struct {
 	host  *Host
 	unmet int   // preferred rules that the host does not meet
 	slack int64 // see Host.Slack
+	size  int   // see Host.GPUSize
 	spare int   // free GPUs, which the request would block or split up
 	full  int   // percent
 }
@@ -92,6 +94,9 @@ func (c *ranked) before(d *ranked) bool {
 	}
 	if c.slack != d.slack {
 		return c.slack < d.slack
+	}
+	if c.size != d.size {
+		return c.size < d.size
 	}
 	if c.spare != d.spare {
 		return c.spare < d.spare

@@ -101,7 +101,8 @@ func (l *Ledger) MatchHosts(members []*Placement, fits func(p *Placement, node s
 	for i, p := range members {
 		eligible[i] = l.Eligibility(p, ForQueue).Ignoring(RulePorts) // the grant checks them
 		// A member whose own host does not suit the gang must not choose before the other members have got theirs.
-		may[i] = eligible[i].Ignoring(ruleGang).rankedQueueHosts()
+		alone := eligible[i].Ignoring(ruleGang)
+		may[i] = alone.Crowd().sort(l.smallFirst(p, alone.queueHosts(), nil))
 	}
 	suits := func(i int, node string) bool {
 		return eligible[i].Allows(node) && fits(members[i], node)

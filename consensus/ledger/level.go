@@ -42,6 +42,11 @@ func (l *Ledger) raise(c *Raise) Result {
 	if crosses(21) || crosses(29) { // for the labels of older volumes, and for the backups of their containers
 		l.settleBackups()
 	}
+	if crosses(36) {
+		for _, h := range l.hosts {
+			h.IgnoresSizes = false
+		}
+	}
 	if crosses(32) {
 		l.upgradeDatasets()
 		l.shareAdminImages()

@@ -104,6 +104,8 @@ func (l *Ledger) putNode(n *Node) {
 		ID: n.Node, Name: n.Name, Unschedulable: n.Unschedulable(),
 		Cores: n.Capacity.Cores, Memory: n.Capacity.Memory, Topology: n.Capacity.Topology,
 		Buffer: l.buffer(), Held: l.held(n, ""),
+		// In old logs, the size of a GPU did not matter to the choice.
+		IgnoresSizes: l.replaysBelow(36),
 	}
 	for port := range n.host.Held.Ports() {
 		l.ports.add(port, 1)

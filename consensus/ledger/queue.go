@@ -226,7 +226,8 @@ func (l *Ledger) settle(w *Placement, capacities map[string]*ahead, reserved *Re
 			}
 		}
 	}
-	for _, h := range crowd.sort(packFirst(w, l.reservedLast(w, eligible.queueHosts()), capacities)) {
+	hosts := l.smallFirst(w, eligible.queueHosts(), capacities)
+	for _, h := range crowd.sort(packFirst(w, l.reservedLast(w, hosts), capacities)) {
 		if w.failed(h.ID, now) {
 			continue
 		}

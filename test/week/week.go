@@ -200,9 +200,14 @@ func (l *lab) liveNotebook(t *task) {
 	}
 }
 
-// create reserves and makes a task's containers. The host with the fewest free GPUs is tried first.
+// create reserves and makes a task's containers. As by [sched.Pick], hosts with smaller GPUs are tried first, and
+// then those with fewer free ones.
 func (l *lab) create(t *task) {
-	nodes := slices.SortedStableFunc(slices.Values(l.nodes), func(a, b string) int { return l.Host(a).FreeGPUs("") - l.Host(b).FreeGPUs("") })
+	request := &newReserve(t.name, t.owner, t.size, nil).Request
+	nodes := slices.SortedStableFunc(slices.Values(l.nodes), func(a, b string) int {
+		x, y := l.Host(a), l.Host(b)
+		return cmp.Or(cmp.Compare(x.GPUSize(request), y.GPUSize(request)), x.FreeGPUs("")-y.FreeGPUs(""))
+	})
 	l.beginWait(t, "")
 	for rank := range t.hosts {
 		r := newReserve(t.name, t.owner, t.size, nodes)
