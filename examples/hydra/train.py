@@ -2,6 +2,7 @@
 
 import json
 import logging
+import os
 from pathlib import Path
 
 import hydra
@@ -12,7 +13,8 @@ from torch import nn
 
 @hydra.main(config_path="conf", config_name="config", version_base="1.3")
 def main(cfg):
-    device = "cuda" if torch.cuda.is_available() else "cpu"
+    # Every container with a GPU has this file. torch.cuda.is_available() would hide that the GPU does not work.
+    device = "cuda" if os.path.exists("/dev/nvidiactl") else "cpu"
     x = torch.linspace(-3, 3, 256, device=device).unsqueeze(1)
     y = torch.sin(2 * x)
 

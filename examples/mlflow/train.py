@@ -10,7 +10,9 @@ import torch
 from torch import nn
 
 lr = float(sys.argv[1])
-device = "cuda" if torch.cuda.is_available() else "cpu"
+
+# Every container with a GPU has this file. torch.cuda.is_available() would hide that the GPU does not work.
+device = "cuda" if os.path.exists("/dev/nvidiactl") else "cpu"
 x = torch.linspace(-3, 3, 256, device=device).unsqueeze(1)
 y = torch.sin(2 * x)
 

@@ -1,6 +1,7 @@
 """Add trials to the study in a journal file, which other workers may use at the same time."""
 
 import argparse
+import os
 import signal
 
 import optuna
@@ -14,7 +15,8 @@ parser.add_argument("--worker", type=int, default=1)
 parser.add_argument("--trials", type=int, default=10)
 args = parser.parse_args()
 
-device = "cuda" if torch.cuda.is_available() else "cpu"
+# Every container with a GPU has this file. torch.cuda.is_available() would hide that the GPU does not work.
+device = "cuda" if os.path.exists("/dev/nvidiactl") else "cpu"
 torch.manual_seed(0)
 x = torch.rand(512, 1).to(device) * 6 - 3
 y = torch.sin(2 * x)

@@ -1,6 +1,7 @@
 """Train on all folds but one, and measure the accuracy on that one."""
 
 import json
+import os
 import sys
 from pathlib import Path
 
@@ -9,7 +10,9 @@ import torch
 from torch import nn
 
 data, out, fold = Path(sys.argv[1]), Path(sys.argv[2]), int(sys.argv[3])
-device = "cuda" if torch.cuda.is_available() else "cpu"
+
+# Every container with a GPU has this file. torch.cuda.is_available() would hide that the GPU does not work.
+device = "cuda" if os.path.exists("/dev/nvidiactl") else "cpu"
 
 points = np.load(data / "points.npz")
 x, y, held_out = (torch.tensor(a, device=device) for a in (points["x"], points["y"], points["fold"] == fold))

@@ -19,7 +19,8 @@ parser.add_argument("--lr", type=float, default=1e-4)
 parser.add_argument("--steps", type=int, default=40_000)
 args = parser.parse_args()
 
-device = "cuda" if torch.cuda.is_available() else "cpu"
+# Every container with a GPU has this file. torch.cuda.is_available() would hide that the GPU does not work.
+device = "cuda" if os.path.exists("/dev/nvidiactl") else "cpu"
 checkpoint = args.out / "checkpoint.pt"
 stopping = False
 

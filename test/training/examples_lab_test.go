@@ -23,13 +23,19 @@ const examplePatience = 10 * time.Minute
 
 // packExampleImage writes the files of an image to $3: the Debian in $1 with the interpreter, pip and package metadata of the environment $2.
 // So pip finds all requirements satisfied, and hosts copy no gigabytes. The programs get the whole environment, mounted at the same path.
+// Each of them begins with the Python in $4.
 const packExampleImage = `root=$(mktemp -d -p "${3%/*}"); chmod 755 $root
 	tar -xf "$1" -C $root --exclude={./dev/*,./usr/share/*,./var/lib/*,./usr/lib/python3*,./usr/bin/python*,./usr/bin/pip*}
 	cd /
 	cp -a --parents $2/bin/{python,python3,python3.12,pip} $2/lib/lib{z,bz2,lzma,ffi,expat,uuid,ssl,crypto}.so* $root
 	find $2/lib/python3.12 $2/lib/python3.12/site-packages -mindepth 1 -maxdepth 1 \
 		\( ! -path '*/site-packages*' -o -name pip -o -name '*-info' \) ! -name 'config-*' -exec cp -a --parents -t $root {} +
+	mkdir $root/simulated; echo "$4" >$root/simulated/sitecustomize.py
 	tar -C $root -cf "$3" .`
+
+// hideSimulatedGPUs is Python that lets the examples compute on the CPU. Without it they fail, as nothing computes on the lab's GPUs.
+const hideSimulatedGPUs = `import os.path
+os.path.exists = lambda path, exists=os.path.exists: path != "/dev/nvidiactl" and exists(path)`
 
 // exampleVariables keep the libraries from looking for their servers, and from starting threads for cores that others need.
 const exampleVariables = "PIP_NO_INDEX=1 MLFLOW_DISABLE_TELEMETRY=true DO_NOT_TRACK=1 OMP_NUM_THREADS=1 OPENBLAS_NUM_THREADS=1"
@@ -61,10 +67,10 @@ func startExampleLab(t *testing.T) *exampleLab {
 	l.Cluster(t)
 
 	archive := filepath.Join(t.TempDir(), "image.tar")
-	if said, err := exec.Command("bash", "-ec", packExampleImage, "pack", tools+"/python.tar", l.environment, archive).CombinedOutput(); err != nil {
+	if said, err := exec.Command("bash", "-ec", packExampleImage, "pack", tools+"/python.tar", l.environment, archive, hideSimulatedGPUs).CombinedOutput(); err != nil {
 		t.Fatalf("pack the image: %v\n%s", err, said)
 	}
-	l.Host(1).DDocker(t, "import", "-c", "ENV PATH="+l.environment+"/bin:/usr/bin:/usr/sbin "+exampleVariables, archive, "python:3.12")
+	l.Host(1).DDocker(t, "import", "-c", "ENV PATH="+l.environment+"/bin:/usr/bin:/usr/sbin PYTHONPATH=/simulated "+exampleVariables, archive, "python:3.12")
 	l.Host(1).DDocker(t, "image", "share", "python:3.12")
 
 	// An example that names another image than the manual does fails, because the lab can pull none.
@@ -100,7 +106,7 @@ func (l *exampleLab) applyRecommendedSettings(t *testing.T) *lab.Site {
 	t.Helper()
 	for i, h := range l.Hosts() {
 		h.StopAgent(t)
-		h.GPUs(t, slices.Repeat([]string{"gpu model=RTX 3090"}, 2-i)...)
+		h.GPUs(t, append(slices.Repeat([]string{"gpu model=RTX 3090"}, 2-i), "driver 580.95.05", "cuda 13.0")...)
 		h.StartAgent(t)
 	}
 	lab.Eventually(t, time.Minute, func() error {
