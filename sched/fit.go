@@ -14,6 +14,8 @@ type Shortage struct {
 	// Why says how many suitable GPUs are unavailable, and why; empty: none. WhyNameless says it without
 	// who has them. For Unschedulable, see [RuledOut].
 	Why, WhyNameless string
+	// Instead is an image that would run on the GPUs, for Unsuited; it may be empty.
+	Instead string
 }
 
 // RuledOut returns the shortage of a host that is closed to one container, for a reason that only its owner may read.

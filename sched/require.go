@@ -10,7 +10,7 @@ import (
 // Requirement is what one variable of an image or a container requires of each of its GPUs. See
 // [ReadRequirements].
 type Requirement struct {
-	// Variable is the variable's name, such as NVIDIA_REQUIRE_CUDA.
+	// Variable is the variable's name, such as NVIDIA_REQUIRE_CUDA, or the words for a clue, such as "its PyTorch".
 	Variable string
 	// Terms are alternatives, separated by spaces. Each has conditions, separated by commas, that must all
 	// hold: "cuda>=12.4 brand=tesla|quadro,branch=470|535". This is the language of NVIDIA's toolkit with two
@@ -178,7 +178,7 @@ func fitSuitedGPUs(h *Host, r *Request) (Shortage, bool) {
 	wanted := slices.IndexFunc(unsuited, func(i int) bool {
 		return slices.ContainsFunc(r.GPUs, func(w GPURequest) bool { return w.takes(&h.GPUs[i]) })
 	})
-	return r.describeUnsuited(h.GPUs[unsuited[max(0, wanted)]].Traits, len(unsuited) < len(h.GPUs)), false
+	return r.describeUnsuited(&h.GPUs[unsuited[max(0, wanted)]], len(unsuited) < len(h.GPUs)), false
 }
 
 // Unsuited reports whether the host would have the request's GPUs if it were not for the requirements, and

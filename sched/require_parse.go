@@ -17,6 +17,8 @@ const (
 	legacyCUDA     = "CUDA_VERSION" // stands for requireCUDA in images that are older than that
 )
 
+const libraryPath = "LD_LIBRARY_PATH"
+
 // Limits of requirements, in bytes and per request. NVIDIA's longest has 4 KB, and 300 bytes as Terms.
 const (
 	maxRequireText  = 32 << 10
@@ -33,14 +35,13 @@ var (
 
 // ReadRequirements returns what an environment requires of GPUs, as NVIDIA's container toolkit reads it.
 // Later variables override earlier ones, and a name without a value unsets its variable. It leaves out
-// what it does not understand and what is beyond the limits, so the result never asks for more than the
-// toolkit.
-func ReadRequirements(env []string) (list []Requirement) {
+// what it does not understand and what is beyond the limits, so the variables never ask for more than they do
+// of the toolkit. To that it adds what the clues say of the image.
+func ReadRequirements(env []string, clues Clues) (list []Requirement) {
 	values := map[string]string{}
 	for _, variable := range env {
-		if name, value, _ := strings.Cut(variable, "="); strings.HasPrefix(name, requirePrefix) || name == disableRequire || name == legacyCUDA {
-			values[name] = value
-		}
+		name, value, _ := strings.Cut(variable, "=")
+		values[name] = value
 	}
 	if disabled, _ := strconv.ParseBool(values[disableRequire]); disabled {
 		return nil
@@ -58,7 +59,7 @@ func ReadRequirements(env []string) (list []Requirement) {
 			add(name, values[name])
 		}
 	}
-	return list
+	return clues.require(list, values)
 }
 
 // compactTerms returns the value of a variable in the form of Requirement.Terms, or "" if it cannot.

@@ -22,7 +22,7 @@ func exceptions(brands string, branches ...int) (text string) {
 
 // needs returns the request for one GPU of an image with this environment.
 func needs(env ...string) *Request {
-	return &Request{GPUs: []GPURequest{{}}, Requires: ReadRequirements(env)}
+	return &Request{GPUs: []GPURequest{{}}, Requires: ReadRequirements(env, Clues{})}
 }
 
 func TestWhichGPUsRunNVIDIAsImages(t *testing.T) {
@@ -183,7 +183,7 @@ func FuzzReadRequirements(f *testing.F) {
 func TestOnlyGPUsThatCanRunTheImageAreGranted(t *testing.T) {
 	old, young := Traits{Driver: "535.183.01", CUDA: "12.2", Arch: "6.1"}, Traits{Driver: "535.183.01", CUDA: "12.2", Arch: "8.6"}
 	h := &Host{Name: "h", Cores: CPUs(0, 1), GPUs: []GPU{{UUID: "a", Model: "TITAN Xp", Traits: old}, {UUID: "b", Model: "A40", Traits: young}}}
-	requires := ReadRequirements([]string{"NVIDIA_REQUIRE_ARCH=arch>=8.0"})
+	requires := ReadRequirements([]string{"NVIDIA_REQUIRE_ARCH=arch>=8.0"}, Clues{})
 	one := &Request{GPUs: []GPURequest{{}}, Requires: requires}
 	g, shortage, ok := Allocate(h, one, 1000, nil)
 	if !ok || !slices.Equal(g.GPUs, []string{"b"}) {

@@ -9,9 +9,10 @@ import (
 // unsuitedWords say why a GPU is left out although the host has others that suit the image.
 const unsuitedWords = "not what the image needs"
 
-// describeUnsuited returns the shortage of a host on which GPUs with these traits, which do not meet the request's
+// describeUnsuited returns the shortage of a host on which GPUs like this one, which do not meet the request's
 // requirements, are needed. Some says that it has other GPUs, too.
-func (r *Request) describeUnsuited(t Traits, some bool) Shortage {
+func (r *Request) describeUnsuited(g *GPU, some bool) Shortage {
+	t := g.Traits
 	unmet := r.unmetOn(t)
 	details := []string{"driver " + cmp.Or(t.Driver, "unknown")}
 	if t.Brand != "" && strings.Contains(unmet.Terms, "brand") {
@@ -24,7 +25,7 @@ func (r *Request) describeUnsuited(t Traits, some bool) Shortage {
 	if some {
 		has += " on some of its GPUs"
 	}
-	return Shortage{Kind: Unsuited, What: unmet.describe(), Why: has, WhyNameless: has}
+	return Shortage{Kind: Unsuited, What: unmet.describe(), Why: has, WhyNameless: has, Instead: g.findImage()}
 }
 
 // describe puts the first alternative into words, such as "CUDA 12.8 or later". In NVIDIA's images the others
@@ -42,13 +43,21 @@ func (q *Requirement) describe() string {
 	return strings.Join(words, " and ")
 }
 
-// WayOut says where the request's requirements come from, and what helps on a host that does not meet them.
-func (r *Request) WayOut() string {
+// WayOut says where the request's requirements come from, and what helps on the hosts with these shortages.
+func (r *Request) WayOut(shortages ...Shortage) string {
 	var names []string
 	for _, q := range r.Requires {
 		names = append(names, q.Variable)
 	}
-	return "the image says so in " + strings.Join(names, " and ") + ": use an image that suits the GPUs, have the driver upgraded, " +
+
+	other := "use an image that suits the GPUs"
+	if at := slices.IndexFunc(shortages, func(s Shortage) bool { return s.Instead != "" }); at >= 0 {
+		other += ", such as " + shortages[at].Instead
+	}
+	if slices.Contains(names, inPyTorch) || slices.Contains(names, inPackages) {
+		other += ", and install no build for a newer CUDA in it"
+	}
+	return "the image says so in " + strings.Join(names, " and ") + ": " + other + "; or have the driver upgraded, " +
 		"or create the container with -e " + disableRequire + "=1 to try anyway"
 }
 
@@ -57,5 +66,5 @@ func (m *NoFit) wayOut(shortages []Shortage) string {
 	if len(m.Request.Requires) == 0 || !slices.ContainsFunc(shortages, func(l Shortage) bool { return l.Kind == Unsuited }) {
 		return ""
 	}
-	return "; " + m.Request.WayOut()
+	return "; " + m.Request.WayOut(shortages...)
 }

@@ -16,7 +16,6 @@ import (
 	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/protocol"
-	"ddocker/sched"
 )
 
 // updateJob changes a submitted job, or one of its members.
@@ -86,11 +85,16 @@ func (a *Containers) readUpdate(w http.ResponseWriter, c *fleet.Call, p *ledger.
 		update.GPUs = &gpus
 	}
 	if gpus.WantsGPUs() {
-		var in struct{ Config request.Program }
+		var in struct {
+			Config struct {
+				request.Program
+				Labels map[string]string
+			}
+		}
 		if !a.Hosts.Answers(p.Node) || a.Inspect(c.Context(), p.Node, p.Container, &in) != nil {
 			in.Config.Env = a.images.ImageConfig(c.Context(), p.Image).Env
 		}
-		gpus.Requires = sched.ReadRequirements(in.Config.Env)
+		gpus.Requires = a.FindRequirements(c.Context(), p, in.Config.Env, in.Config.Labels)
 		if err := a.CheckCUDAChoice(in.Config.FindKeptCUDAChoice(), &gpus); err != nil {
 			return nil, err
 		}

@@ -5,16 +5,34 @@ import (
 	"encoding/json"
 	"slices"
 
+	"ddocker/api/images"
+	"ddocker/consensus/ledger"
 	"ddocker/sched"
 )
 
 // requireOfGPUs adds to an order with GPUs what its image and its own environment require of them. If no
-// host describes the image, only the container's variables count.
+// host describes the image, only its name and the container's variables count.
 func (a *Containers) requireOfGPUs(ctx context.Context, o *Order) {
-	r := &o.Reserve.Request
-	var own struct{ Env []string }
-	if !r.AllGPUs && len(r.GPUs) == 0 || json.Unmarshal(o.body, &own) != nil {
+	r := &o.Reserve
+	var own struct {
+		Env    []string
+		Labels map[string]string
+	}
+	if !r.Request.WantsGPUs() || json.Unmarshal(o.body, &own) != nil {
 		return
 	}
-	r.Requires = sched.ReadRequirements(slices.Concat(a.images.ImageConfig(ctx, o.Reserve.Image).Env, own.Env))
+
+	env := slices.Concat(a.images.ImageConfig(ctx, r.Image).Env, own.Env)
+	r.Request.Requires = a.images.FindRequirements(ctx, images.ImageUse{Name: r.Image, ID: r.ImageID, Owner: r.Owner, Env: env, Labels: own.Labels})
+}
+
+// FindRequirements returns what an existing container requires of other GPUs. Env and labels are those of its inspection.
+func (a *Containers) FindRequirements(ctx context.Context, p *ledger.Placement, env []string, labels map[string]string) []sched.Requirement {
+	found := a.images.FindRequirements(ctx, images.ImageUse{Name: p.Image, ID: p.ImageID, Owner: p.Owner, Env: env, Labels: labels})
+
+	// The variables stay, so a requirement is missing only if its clue is: a host is silent, or a name was removed.
+	if len(found) < len(p.Request.Requires) {
+		return p.Request.Requires
+	}
+	return found
 }

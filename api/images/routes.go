@@ -17,6 +17,7 @@ type Images struct {
 	stalls    stalls
 
 	descriptions descriptions
+	clues        knownClues
 }
 
 // New returns Images that find the networks for builds in o.

@@ -159,6 +159,9 @@ func (l *Local) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case PathBring:
 		l.bring(w, r)
 		return
+	case PathImageClues:
+		l.imageClues(w, r)
+		return
 	case PathBuilt:
 		l.built(w)
 		return

@@ -84,7 +84,7 @@ func (a *Moves) PlanMove(ctx context.Context, placement string, by fleet.Caller,
 	if err := m.inspect(ctx); err != nil {
 		return nil, err
 	}
-	resized, err := m.resize()
+	resized, err := m.resize(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -198,7 +198,7 @@ func (m *planner) findTarget() (string, error) {
 }
 
 // resize sets what the container asks of its next host, without any rule for hosts. It reports whether that is another size.
-func (m *planner) resize() (resized bool, err error) {
+func (m *planner) resize(ctx context.Context) (resized bool, err error) {
 	r, was := &m.asked, &m.p.Request
 	kind, now, err := m.containers.ReadSize(r.Type, protocol.Size{NanoCPUs: r.NanoCPUs, Memory: r.Memory, GPUs: r.GPUs})
 	if err != nil {
@@ -218,7 +218,7 @@ func (m *planner) resize() (resized bool, err error) {
 		}
 	}
 	if now.Ports = was.Ports; now.WantsGPUs() {
-		now.Requires = sched.ReadRequirements(m.inspection.Config.Env) // with the image's variables
+		now.Requires = m.containers.FindRequirements(ctx, m.p, m.inspection.Config.Env, m.inspection.Config.Labels)
 	}
 	resized = !ledger.IsSameSize(&now, was)
 	if m.Migrate.Request, m.Migrate.Type = now, kind; !resized && kind == "" {

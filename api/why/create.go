@@ -72,7 +72,7 @@ func (a *Explainer) explainCreate(w http.ResponseWriter, c *fleet.Call) error {
 		}
 		x.Change = a.change(l, r, nil, may, now)
 	})
-	explainUnsuited(&x, &r.Request)
+	a.explainUnsuited(&x, &r.Request)
 	x.Says += a.CallVolumes(c).InText(way.says) + a.explainModels(&r.Request) + a.explainUnknownImage(c.Context(), &r.Request, r.Image, hiddenImage)
 	if waits {
 		a.explainPreemption(c, &x, containers.AsWaiter(r))

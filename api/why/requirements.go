@@ -15,7 +15,7 @@ import (
 )
 
 // explainUnsuited adds the way out to an explanation in which a host is ruled out for the image.
-func explainUnsuited(x *protocol.Explanation, r *sched.Request) {
+func (a *Explainer) explainUnsuited(x *protocol.Explanation, r *sched.Request) {
 	var hosts []string
 	for _, h := range x.Hosts {
 		if h.Unsuited {
@@ -23,8 +23,19 @@ func explainUnsuited(x *protocol.Explanation, r *sched.Request) {
 		}
 	}
 	if len(hosts) > 0 {
-		x.Says += fmt.Sprintf(" Its image cannot run on %s; %s.", strings.Join(hosts, ", "), r.WayOut())
+		shortages := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []sched.Shortage { return listUnsuited(l, r, "") })
+		x.Says += fmt.Sprintf(" Its image cannot run on %s; %s.", strings.Join(hosts, ", "), r.WayOut(shortages...))
 	}
+}
+
+// listUnsuited returns the shortages of the hosts that cannot run the request's image, but for one node.
+func listUnsuited(l *ledger.Ledger, r *sched.Request, but string) (shortages []sched.Shortage) {
+	for _, h := range l.Hosts() {
+		if shortage, is := h.Unsuited(r); is && h.ID != but {
+			shortages = append(shortages, shortage)
+		}
+	}
+	return shortages
 }
 
 // explainRuledOut returns a sentence about the hosts that cannot run the image of a container that has its place,
@@ -32,10 +43,9 @@ func explainUnsuited(x *protocol.Explanation, r *sched.Request) {
 func explainRuledOut(l *ledger.Ledger, p *ledger.Placement) string {
 	const shown = 4
 	var reasons []string
-	for _, h := range l.Hosts() {
-		if shortage, is := h.Unsuited(&p.Request); is && h.ID != p.Node {
-			reasons = append(reasons, shortage.String())
-		}
+	shortages := listUnsuited(l, &p.Request, p.Node)
+	for _, shortage := range shortages {
+		reasons = append(reasons, shortage.String())
 	}
 	if len(reasons) == 0 {
 		return ""
@@ -43,7 +53,7 @@ func explainRuledOut(l *ledger.Ledger, p *ledger.Placement) string {
 	if more := len(reasons) - shown; more > 0 {
 		reasons = append(reasons[:shown], fmt.Sprintf("and %d more hosts likewise", more))
 	}
-	return fmt.Sprintf(" Its image cannot run on some hosts: %s; %s.", strings.Join(reasons, "; "), p.Request.WayOut())
+	return fmt.Sprintf(" Its image cannot run on some hosts: %s; %s.", strings.Join(reasons, "; "), p.Request.WayOut(shortages...))
 }
 
 // anyImage is the image of a dry run that asks about no image in particular.

@@ -91,7 +91,7 @@ func (a *Explainer) explainResting(c *fleet.Call, x *protocol.Explanation, s *st
 	} else if x.Verdict != protocol.VerdictNow && len(x.Hosts) > 0 && c.Caller.Manages(s.Owner()) {
 		x.Says += a.CallVolumes(c).InText(way.says)
 	}
-	explainUnsuited(x, &r.Request)
+	a.explainUnsuited(x, &r.Request)
 }
 
 // describeWants returns what a request asks for, in words that follow "wants".

@@ -341,7 +341,7 @@ func (l *Ledger) cannotWake(p *Placement, shortage sched.Shortage) *Refusal {
 	r := Refuse(Full, Sentencef("container %s cannot start on host %s, which has its files: it needs %s, and %s",
 		p.Name, l.NodeName(p.Node), &p.Request, NameUnowned(shortage.String(), shortage.Nameless().String())))
 	if shortage.Kind == sched.Unsuited {
-		r = r.Between("", "; "+p.Request.WayOut())
+		r = r.Between("", "; "+p.Request.WayOut(shortage))
 	}
 	if r.Prospect = Unfit; l.CouldWake(p) {
 		r.Prospect = Later

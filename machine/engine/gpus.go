@@ -27,7 +27,7 @@ import (
 
 // LabelTrial is the label of trial containers and their images. A trial is a container without a
 // program. GPUs uses one to find out how the engine gives GPUs, TryStart whether it starts containers,
-// and Written uses one to read volumes.
+// Written uses one to read volumes, and ReadImageClues to read an image.
 // The label's value is random. What a crash leaves behind is removed by SweepTrials.
 const LabelTrial = "ddocker.probe"
 
@@ -324,6 +324,7 @@ type trial struct {
 
 type trialHost struct {
 	Binds          []string                       `json:",omitempty"`
+	Tmpfs          map[string]string              `json:",omitempty"`
 	Runtime        string                         `json:",omitempty"`
 	DeviceRequests []DeviceRequest                `json:",omitempty"`
 	PortBindings   map[string][]map[string]string `json:",omitempty"`

@@ -216,7 +216,7 @@ func (e *Engine) added(ctx context.Context, c *client.Client, from string, place
 // open creates a trial container, which is not started. End removes it.
 func (e *Engine) open(ctx context.Context, c *client.Client, t trial) (id string, end func(), err error) {
 	mark := rand.Text()
-	t.Labels = map[string]string{LabelTrial: mark}
+	t.Labels = map[string]string{LabelTrial: mark, LabelPlacement: ""} // a committed image has its container's
 	e.setActive(mark, true)
 	end = func() {
 		after, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)

@@ -143,7 +143,7 @@ func (t *Twin) putArchive(c call, b *box) reply {
 	return reply{http.StatusOK, nil}
 }
 
-// getArchive is GET /containers/{id}/archive, for a directory whose path ends with "/.".
+// getArchive is GET /containers/{id}/archive, for a file, or a directory whose path ends with "/.".
 func (t *Twin) getArchive(c call, b *box) reply {
 	if r := t.refuseCopy(c, b); r != nil {
 		return *r
@@ -158,12 +158,25 @@ func (t *Twin) getArchive(c call, b *box) reply {
 		files = b.image.files()
 		maps.Copy(files, b.content())
 	}
+	if data, isFile := files[rest]; isFile {
+		return reply{http.StatusOK, tarball(packFile(path.Base(rest), data))}
+	}
 	files = files.below(rest)
 	isAboveVolume := slices.ContainsFunc(b.places, func(p place) bool { return strings.HasPrefix(p.at, strings.TrimSuffix(dir, "/")+"/") })
 	if !there && !isAboveVolume && len(files) == 0 {
 		return refuse(http.StatusNotFound, "Could not find the file %s in container %s", c.FormValue("path"), b.id)
 	}
 	return reply{http.StatusOK, tarball(files.pack())}
+}
+
+// packFile returns a tar of one file.
+func packFile(name string, data []byte) []byte {
+	var packed bytes.Buffer
+	out := tar.NewWriter(&packed)
+	_ = out.WriteHeader(&tar.Header{Name: name, Mode: 0o644, Size: int64(len(data))}) // a buffer takes everything
+	_, _ = out.Write(data)
+	_ = out.Close()
+	return packed.Bytes()
 }
 
 // pack returns the files as a tar.
