@@ -169,7 +169,7 @@ func (n *Runners) update(old *ledger.Placement, want ledger.Limit, version strin
 		return 0, nil, err // the outcome is unknown: both stay held until SettleLimits, or the next update, has seen it
 	case status/100 == 2:
 		n.settleLimit(want)
-	case status >= host.StatusFailed && !n.fitsGrant(old):
+	case status >= host.StatusFailed && !old.Rests() && !n.fitsGrant(old):
 		n.Log.Warn("update failed, but the container may have the new limits: old and new ones stay reserved", "container", old.Name, "status", status)
 	default:
 		n.takeBack(old)
@@ -181,7 +181,7 @@ func (n *Runners) update(old *ledger.Placement, want ledger.Limit, version strin
 // an earlier change is still unknown, everything stays held until SettleLimits has seen the
 // container's limits. They may be higher than what the placement asks for.
 func (n *Runners) takeBack(old *ledger.Placement) {
-	if holdsBoth(old) {
+	if !old.Rests() && holdsBoth(old) {
 		return
 	}
 	n.settleLimit(ledger.Limit{

@@ -3,6 +3,7 @@ package blackbox
 import (
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -111,6 +112,28 @@ func TestAnUpdateReservesOnlyWhatItNames(t *testing.T) {
 		time.Sleep(10 * time.Minute)
 		wantSize(w, "nb", "limit 1000/3, reserved 0/3")
 	})
+}
+
+func TestARefusedUpdateLeavesAStoppedContainerItsSize(t *testing.T) {
+	for _, status := range []int{http.StatusConflict, http.StatusInternalServerError} {
+		apitest.InWorld(t, 2, func(w *apitest.World) {
+			w.SetLimits(settings.Limit{})
+			h := w.Hosts[0]
+			w.RunAs("alice", "nb", apitest.BodyWithGPUs(1, "", `,"Memory":1073741824`))
+			h.Want(http.StatusNoContent, "", wire.Post, "/containers/nb/stop", "")
+			w.Settle()
+
+			h.Twin.RefuseWith(status, func(r *http.Request) string {
+				if strings.HasSuffix(r.URL.Path, "/update") {
+					return "Memory limit should be smaller than already set memoryswap limit"
+				}
+				return ""
+			})
+			h.Want(status, "memoryswap", wire.Post, "/containers/nb/update", `{"Memory":3221225472}`)
+			w.Settle()
+			wantSize(w, "nb", "limit 0/1, reserved 0/1")
+		})
+	}
 }
 
 func TestWhyNamesTheDefaultAfterAKillForMemory(t *testing.T) {

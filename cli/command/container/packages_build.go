@@ -201,6 +201,9 @@ func (i *installation) install(ctx context.Context) (output string, err error) {
 		return "", err
 	case difference != "":
 		return "", errors.New(difference)
+	case code == 137:
+		return "", fmt.Errorf(`the installation of %s was killed, probably for lack of memory: with -e MAX_JOBS=2 most compilations need less, `+
+			`and "ddocker config show" has the lab's limit under "defaults"`, i.Packages.File)
 	case code != 0:
 		return "", fmt.Errorf("the installation of %s has failed with exit code %d: the lines above say why", i.Packages.File, code)
 	}
