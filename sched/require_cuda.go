@@ -51,6 +51,9 @@ func findMajor(pattern *regexp.Regexp, text string) (lowest int) {
 	return lowest
 }
 
+// NamesCUDA reports whether the tag in an image's name tells a version of CUDA.
+func NamesCUDA(name string) bool { return cudaOfTag.MatchString(name) }
+
 // findCUDA returns the major version that the best clue tells, or 0. What is installed outweighs names and history, which stay
 // when it is replaced. They are no clue if the image has NVIDIA's variables.
 func (c *Clues) findCUDA(hasVariables bool) (major int, source string) {

@@ -85,16 +85,11 @@ func (a *Containers) readUpdate(w http.ResponseWriter, c *fleet.Call, p *ledger.
 		update.GPUs = &gpus
 	}
 	if gpus.WantsGPUs() {
-		var in struct {
-			Config struct {
-				request.Program
-				Labels map[string]string
-			}
-		}
+		var in struct{ Config request.Program }
 		if !a.Hosts.Answers(p.Node) || a.Inspect(c.Context(), p.Node, p.Container, &in) != nil {
 			in.Config.Env = a.images.ImageConfig(c.Context(), p.Image).Env
 		}
-		gpus.Requires = a.FindRequirements(c.Context(), p, in.Config.Env, in.Config.Labels)
+		gpus.Requires = a.FindRequirements(c.Context(), p, in.Config.Env)
 		if err := a.CheckCUDAChoice(in.Config.FindKeptCUDAChoice(), &gpus); err != nil {
 			return nil, err
 		}

@@ -14,21 +14,18 @@ import (
 // host describes the image, only its name and the container's variables count.
 func (a *Containers) requireOfGPUs(ctx context.Context, o *Order) {
 	r := &o.Reserve
-	var own struct {
-		Env    []string
-		Labels map[string]string
-	}
+	var own struct{ Env []string }
 	if !r.Request.WantsGPUs() || json.Unmarshal(o.body, &own) != nil {
 		return
 	}
 
 	env := slices.Concat(a.images.ImageConfig(ctx, r.Image).Env, own.Env)
-	r.Request.Requires = a.images.FindRequirements(ctx, images.ImageUse{Name: r.Image, ID: r.ImageID, Owner: r.Owner, Env: env, Labels: own.Labels})
+	r.Request.Requires = a.images.FindRequirements(ctx, images.ImageUse{Name: r.Image, ID: r.ImageID, Owner: r.Owner, Env: env})
 }
 
-// FindRequirements returns what an existing container requires of other GPUs. Env and labels are those of its inspection.
-func (a *Containers) FindRequirements(ctx context.Context, p *ledger.Placement, env []string, labels map[string]string) []sched.Requirement {
-	found := a.images.FindRequirements(ctx, images.ImageUse{Name: p.Image, ID: p.ImageID, Owner: p.Owner, Env: env, Labels: labels})
+// FindRequirements returns what an existing container requires of other GPUs. Env has its image's variables too.
+func (a *Containers) FindRequirements(ctx context.Context, p *ledger.Placement, env []string) []sched.Requirement {
+	found := a.images.FindRequirements(ctx, images.ImageUse{Name: p.Image, ID: p.ImageID, Owner: p.Owner, Env: env})
 
 	// The variables stay, so a requirement is missing only if its clue is: a host is silent, or a name was removed.
 	if len(found) < len(p.Request.Requires) {

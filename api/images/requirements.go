@@ -14,16 +14,16 @@ import (
 	"ddocker/api/local"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
+	"ddocker/machine/image"
 	"ddocker/protocol"
 	"ddocker/sched"
 )
 
-// ImageUse is a container's image, with the environment and the labels that the container has.
+// ImageUse is a container's image, with the environment that the container has.
 type ImageUse struct {
 	Name, ID string
 	Owner    string // of the container
 	Env      []string
-	Labels   map[string]string
 }
 
 // FindRequirements returns what a container requires of its GPUs. If no host that has the image answers, its files do not count.
@@ -38,19 +38,41 @@ func (a *Images) FindRequirements(ctx context.Context, use ImageUse) []sched.Req
 	inside := a.readClues(ctx, use.ID)
 	clues.PyTorch, clues.Steps = inside.PyTorch, inside.Steps
 
-	submitted := protocol.FindSubmittedImage(use.Name, use.ID, use.Labels)
-	name, _, _ := ledger.CutHost(submitted.Name)
-	name, _, _ = strings.Cut(name, "@")
+	name, _, _ := strings.Cut(use.Name, "@")
 	clues.Names = []string{name}
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		// Anybody can tag a shared image, and must not keep others' containers from running with that.
-		for _, name := range slices.Concat(l.ImageNames(cmp.Or(submitted.ID, use.ID)), inside.Bases) {
-			if i := l.Image(name); i != nil && (i.Owner == use.Owner || i.Registry || i.Owner == l.OldestName(i.ID).Owner) {
-				clues.Names = append(clues.Names, name)
-			}
-		}
-	})
+	if clues.PyTorch == "" { // or no name counts
+		clues.Names = append(clues.Names, a.listCUDANames(ctx, use, inside)...)
+	}
 	return sched.ReadRequirements(use.Env, clues)
+}
+
+// listCUDANames returns the names with a version of CUDA that an image and its bases have, the nearest first. Engines know
+// only the parents of some images, so a base is known by its layers and its history.
+func (a *Images) listCUDANames(ctx context.Context, use ImageUse, inside engine.ImageClues) (names []string) {
+	layers := image.LayersOf(inside.Layers)
+	found := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) []*ledger.Image {
+		return l.SelectImages(func(i *ledger.Image) bool {
+			top := len(i.Layers) - 1
+			isBelow := top >= 0 && top < len(layers) && i.Layers[top].Chain == layers[top].Chain
+			isRelated := i.ID == use.ID || isBelow
+			if i.ID == "" || !isRelated || !sched.NamesCUDA(i.Name) {
+				return false
+			}
+
+			// Anybody can tag a shared image, and must not keep others' containers from running with that.
+			return i.Owner == use.Owner || i.Registry || i.Owner == l.OldestName(i.ID).Owner
+		})
+	})
+	slices.SortStableFunc(found, func(x, y *ledger.Image) int { return cmp.Compare(len(y.Layers), len(x.Layers)) })
+
+	// An image that only sets variables has the layers of its own base.
+	for _, i := range found {
+		steps := a.readClues(ctx, i.ID).Steps
+		if i.ID == use.ID || len(steps) > 0 && slices.Equal(steps, inside.Steps[max(0, len(inside.Steps)-len(steps)):]) {
+			names = append(names, i.Name)
+		}
+	}
+	return names
 }
 
 const (
@@ -99,10 +121,10 @@ func knowsDrivers(l *ledger.Ledger) bool {
 	return slices.ContainsFunc(l.Hosts(), func(h *sched.Host) bool { return len(h.GPUs) > 0 && h.GPUs[0].Traits.CUDA != "" })
 }
 
-// askForClues asks the image's maker first, because only that engine knows its bases.
+// askForClues asks a host that has the image.
 func (a *Images) askForClues(ctx context.Context, id string) (clues engine.ImageClues, err error) {
 	const tries = 2
-	list, err := a.rankCopies(ctx, ledger.FoundImage{ID: id}, id)
+	list, err := a.Copies(ctx, ledger.FoundImage{ID: id}, id)
 	for _, c := range list[:min(len(list), tries)] {
 		brief, cancel := context.WithTimeout(ctx, cluesPatience)
 		var body []byte

@@ -218,7 +218,7 @@ func (m *planner) resize(ctx context.Context) (resized bool, err error) {
 		}
 	}
 	if now.Ports = was.Ports; now.WantsGPUs() {
-		now.Requires = m.containers.FindRequirements(ctx, m.p, m.inspection.Config.Env, m.inspection.Config.Labels)
+		now.Requires = m.containers.FindRequirements(ctx, m.p, m.inspection.Config.Env)
 	}
 	resized = !ledger.IsSameSize(&now, was)
 	if m.Migrate.Request, m.Migrate.Type = now, kind; !resized && kind == "" {

@@ -17,8 +17,8 @@ import (
 type ImageClues struct {
 	// PyTorch is the version of CUDA for which the PyTorch of the image's Python was built. It is empty without such a build.
 	PyTorch string `json:",omitempty"`
-	// Bases are the names of the images from which this engine has made it, the nearest first.
-	Bases []string `json:",omitempty"`
+	// Layers are the DiffIDs of its layers, the lowest first.
+	Layers []string `json:",omitempty"`
 	// Steps are the commands of its history, the last first.
 	Steps []string `json:",omitempty"`
 }
@@ -53,11 +53,9 @@ func (e *Engine) ReadImageClues(ctx context.Context, ref string) (clues ImageClu
 	if err != nil {
 		return clues, fmt.Errorf("read the history of image %s: %w", ref, err)
 	}
-	for i, step := range history {
+	clues.Layers = in.RootFS.Layers
+	for _, step := range history {
 		clues.Steps = append(clues.Steps, step.CreatedBy)
-		if i > 0 {
-			clues.Bases = append(clues.Bases, step.Tags...)
-		}
 	}
 
 	// With the prefix of its ID, the image's later events would be hidden as those of a trial's image.

@@ -78,3 +78,16 @@ func TestAColleaguesTagDoesNotKeepAnImageFromRunning(t *testing.T) {
 		h.Create("train", withGPU("busybox"))
 	})
 }
+
+func TestATagDoesNotCountForTheBaseOfItsImage(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		installDrivers(w)
+		h := w.Hosts[0]
+		h.Build("t=torch:cu130", "FROM busybox\nENV PYTORCH_VERSION=2.15.0\n")
+		h.Build("t=mine", "FROM torch:cu130\nENV PROJECT=mine\n")
+		w.Settle()
+
+		wantTooNew(w, "mine", "its tag")
+		h.Create("train", withGPU("busybox"))
+	})
+}
