@@ -68,6 +68,7 @@ module.exports = {
     const [, to] = offer.message().match(/port 18899.*\n\n(h\d) has enough free resources. Move notes there \(.*B\)\?/s) ?? assert.fail(offer.message());
     await see(alice, '.solved', 'notes moved from h2 to ' + to);
     await see(alice, '[data-name=notes]', 'running');
+    ddocker('rm', '-f', 'squatter');
     member('backup', 'notes', '24h');
     const [, keeper] = member('backup', 'notes', 'now').toString().match(/(h\d) has the backup/);
     await click(alice, 'Logs of notes');

@@ -173,11 +173,15 @@ module.exports = {
   },
 
   async 'trouble: a GPU that is drained or withheld is not free, and says why'(alice) {
+    const titan = 'gpu mem=12288 util=0 model=NVIDIA TITAN Xp';
     ddocker('node', 'drain', 'h1', '--gpu', '0', '--reason', 'its fan rattles');
+    lab('gpus', '1', titan, titan.replace('gpu', 'gpu fabric=2'), titan);
     await see(alice, '.tile.closed', /^0 .*Drained.*its fan rattles/);
-    await see(alice, '#free li', /2TITAN Xp/);
+    await see(alice, '.tile.closed', /^1 .*Unavailable.*withheld: its NVLink fabric is not ready/);
+    await see(alice, '#free li', /1TITAN Xp/);
     await look(alice, 'closed-gpus');
     ddocker('node', 'activate', 'h1', '--gpu', '0');
+    lab('gpus', '1', titan, titan, titan);
     await see(alice, '#free li', /3TITAN Xp/);
   },
 
