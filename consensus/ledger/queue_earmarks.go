@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -213,7 +214,24 @@ func (l *Ledger) findEarmark(n *Node, p *Placement, r *sched.Request) *Placement
 	if w := l.findUnseated(n, p, r, true); w != nil {
 		return w
 	}
-	return l.findUnseated(n, p, r, false)
+	return cmp.Or(l.findUnseated(n, p, r, false), l.findSpared(n, p, r))
+}
+
+// findSpared returns an earmarked entry that could use a free GPU of the node in place of a noticed container's, if p would take
+// that GPU. Otherwise the entry would wait for p after an owner has answered the notice.
+func (l *Ledger) findSpared(n *Node, p *Placement, r *sched.Request) *Placement {
+	// In old logs, other work could take a GPU that came free during the notices.
+	if l.replaysBelow(36) || !r.WantsGPUs() || n.host.Slack(r) != sched.NoSlack || p.IsEarmarked() {
+		return nil
+	}
+	for _, w := range l.listUnder(&l.earmarkedOn, n.Node) {
+		wants := w.next(n.Node)
+		free := countFreeFor(n.host, &wants)
+		if w.ID != p.ID && free > 0 && free-len(r.GPUs) < len(wants.GPUs) && len(l.NoticedFor(w.ID)) > 0 {
+			return w
+		}
+	}
+	return nil
 }
 
 // findUnseated is findEarmark for one layout: see layOut.
