@@ -124,5 +124,8 @@ func noSuchSetting(name, top string) error {
 	if len(meant) > 0 {
 		return fmt.Errorf("there is no setting %q: did you mean %s?", name, strings.Join(meant, " or "))
 	}
+	if slices.ContainsFunc([]string{"time", "idle", "quota", "gpu"}, func(word string) bool { return strings.Contains(top, word) }) {
+		return fmt.Errorf(`there is no setting %q: for GPU quotas, and the times after which containers can be preempted, see "ddocker user limit --help"`, name)
+	}
 	return fmt.Errorf("there is no setting %q: %s", name, suggest(top, topNames()))
 }
