@@ -5,11 +5,17 @@ import (
 
 	"ddocker/api/request"
 	"ddocker/consensus/ledger"
+	"ddocker/protocol"
 	"ddocker/sched"
 )
 
 // checkCUDAChoice refuses a container that would hold GPUs and see none of them. A privileged one sees all GPUs of its host.
 func (r *orderReader) checkCUDAChoice() error {
+	// A copy for debugging has the variables of its original, which may be the very fault.
+	if r.call.Row.Path == protocol.PathDebug {
+		return nil
+	}
+
 	wanted := &r.order.Reserve.Request
 	var body struct {
 		request.Program

@@ -85,12 +85,15 @@ func (a *Containers) readUpdate(w http.ResponseWriter, c *fleet.Call, p *ledger.
 		update.GPUs = &gpus
 	}
 	if gpus.WantsGPUs() {
-		var in struct{ Config request.Program }
+		var in struct {
+			Config     request.Program
+			HostConfig struct{ Privileged bool }
+		}
 		if !a.Hosts.Answers(p.Node) || a.Inspect(c.Context(), p.Node, p.Container, &in) != nil {
 			in.Config.Env = a.images.ImageConfig(c.Context(), p.Image).Env
 		}
 		gpus.Requires = a.FindRequirements(c.Context(), p, in.Config.Env)
-		if err := a.CheckCUDAChoice(in.Config.FindKeptCUDAChoice(), &gpus); err != nil {
+		if err := a.CheckCUDAChoice(in.Config.FindKeptCUDAChoice(), &gpus); err != nil && !in.HostConfig.Privileged {
 			return nil, err
 		}
 	}

@@ -31,5 +31,20 @@ func (a *Containers) FindRequirements(ctx context.Context, p *ledger.Placement, 
 	if len(found) < len(p.Request.Requires) {
 		return p.Request.Requires
 	}
+
+	// A container that has got GPUs on which its image cannot run may have other libraries by now.
+	there := p.Request
+	there.Requires = found
+	isProvedWrong := p.Request.WantsGPUs() && !p.Waits() && ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool {
+		h := l.Host(p.Node)
+		if h == nil {
+			return false
+		}
+		_, isUnsuited := h.Unsuited(&there)
+		return isUnsuited
+	})
+	if isProvedWrong {
+		return p.Request.Requires
+	}
 	return found
 }

@@ -84,9 +84,12 @@ func FindBadName(table []Route, method, path string) string {
 		if strings.Trim(word, ".") == "" || wire.Reference.MatchString(word) {
 			continue
 		}
+
+		// Only the first one is tried, because the caller is not known yet, and a path can have thousands.
 		if _, _, ok := Find(table, method, strings.Replace(path, "/"+word, "/name", 1)); ok {
 			return word
 		}
+		break
 	}
 	return ""
 }

@@ -213,7 +213,7 @@ func (m *planner) resize(ctx context.Context) (resized bool, err error) {
 	} else {
 		there := now
 		there.Host = r.Host
-		if err := m.containers.CheckCUDAChoice(m.inspection.Config.FindKeptCUDAChoice(), &there); err != nil {
+		if err := m.containers.CheckCUDAChoice(m.inspection.Config.FindKeptCUDAChoice(), &there); err != nil && string(m.inspection.HostConfig["Privileged"]) != "true" {
 			return false, err
 		}
 	}

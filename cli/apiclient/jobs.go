@@ -166,14 +166,16 @@ func (c *Connection) OnContainerOrJob(ctx context.Context, name string, onContai
 }
 
 // JobNamed returns the sweep or multi-node job that has this name, if a request for a container of that name has failed
-// with err because there is none. Otherwise it returns nil.
+// with err because there is none. Otherwise it returns nil. Another user's sweep does not count: it leaves its name free for
+// containers, and scripts remove those without a look.
 func (c *Connection) JobNamed(ctx context.Context, name string, err error) *protocol.Job {
 	if !errdefs.IsNotFound(err) {
 		return nil
 	}
 	job, err := c.Job(ctx, name)
 	hasOtherNames := slices.ContainsFunc(job.Members, func(m protocol.Member) bool { return m.Name != name })
-	if err != nil || !hasOtherNames {
+	isOthersSweep := job.Nodes == 0 && !job.Own
+	if err != nil || !hasOtherNames || isOthersSweep {
 		return nil
 	}
 	return &job

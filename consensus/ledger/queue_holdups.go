@@ -25,27 +25,26 @@ type Holdup struct {
 	Reason Reason
 }
 
-// ListHoldups returns the holdups of a node. Running has the node's running containers by their IDs.
+// ListHoldups returns the holdups of a node whose owners are yet to be told. Running has the node's running containers by their IDs.
 func (l *Ledger) ListHoldups(node string, running map[string]protocol.Activity, now time.Time) (holdups []Holdup) {
 	quotas := l.Quotas()
-	var due []Holdup
-	var suspects int
+	var due, suspects []Holdup
 	for _, p := range l.Live(node) {
 		if reason := quotas.findReasonToYield(p, running, now); reason != "" {
 			due = append(due, Holdup{p, reason})
-			if !quotas.wouldPreempt(p, reason) {
-				suspects++
+			if !quotas.wouldPreempt(p, reason) && l.DraftReport(p, protocol.ChangeInTheWay, "", "", now) != nil {
+				suspects = append(suspects, Holdup{p, reason})
 			}
 		}
 	}
-	if suspects == 0 {
+	if len(suspects) == 0 {
 		return nil
 	}
 
 	waiters := l.listWaitersFor(node, now)
-	for _, h := range due {
+	for _, h := range suspects {
 		isInWay := func(w *Placement) bool { return l.isInWay(h.Holder, w, quotas.listYielding(due, w)) }
-		if !quotas.wouldPreempt(h.Holder, h.Reason) && slices.ContainsFunc(waiters, isInWay) {
+		if slices.ContainsFunc(waiters, isInWay) {
 			holdups = append(holdups, h)
 		}
 	}
@@ -68,12 +67,14 @@ func (s *Quotas) findReasonToYield(p *Placement, running map[string]protocol.Act
 		return ""
 	case p.Spare:
 		return ReasonSpare
-	case isIdleWithoutLimit, hasCome(s.IdleAt(p, activity.Idle, now)):
+	case hasCome(s.IdleAt(p, activity.Idle, now)):
 		return ReasonIdle
 	case s.IsOverQuota(p):
 		return ReasonQuota
 	case hasCome(s.OverAt(p)):
 		return ReasonTime
+	case isIdleWithoutLimit:
+		return ReasonIdle
 	}
 	return ""
 }
@@ -95,10 +96,11 @@ func (s *Quotas) listYielding(due []Holdup, w *Placement) (list []*Placement) {
 	return list
 }
 
-// listWaitersFor returns queued containers that have waited a while, and could run on the node. Of those that are alike, it returns one.
+// listWaitersFor returns those at the head of the queue that have waited a while, and could run on the node, one of each kind.
 func (l *Ledger) listWaitersFor(node string, now time.Time) (waiters []*Placement) {
 	gate, isListed := l.GateAt(now), map[string]bool{}
-	for _, entry := range l.Queue(now) {
+	queue := l.Queue(now)
+	for _, entry := range queue[:min(len(queue), maxAhead)] {
 		if entry.IsEarmarked() || now.Sub(entry.QueueEntry.Since) < holdupPatience || gate.Blocker(entry) != QueueBlockerNone {
 			continue
 		}

@@ -57,7 +57,7 @@ func describeIntruder(l *ledger.Ledger, node string, p *gpu.Process) (account, w
 		return p.User, fmt.Sprintf("%s (pid %d)", cmp.Or(p.Command, "a process"), p.PID)
 	}
 	if own := l.PlacementOf(p.Container); own != nil {
-		return own.Owner, "container " + own.Name
+		return own.CountsFor(), "container " + own.Name
 	}
 
 	if n := l.Node(node); n != nil {

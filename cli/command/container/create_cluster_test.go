@@ -100,7 +100,7 @@ func TestSubmitWarnsOfTheHabitsOfSbatch(t *testing.T) {
 		t.Errorf("a script for sbatch gets %q", said)
 	}
 	for flags, advice := range map[string]string{
-		"-c 8": "use --cpus 8", "-t 01:00:00": "use --time", "-p gpu": "no partitions", "-w h2": "use --node h2",
+		"-c 8": "use --cpus 8", "-t 01:00:00": "submit --time-limit 2h", "-p gpu": "no partitions", "-w h2": "use --node h2",
 		"-c 512 -t -p 80 -w src": "",
 	} {
 		said := g.Submits(t, "--dry-run "+flags+" img true").Stderr

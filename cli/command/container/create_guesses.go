@@ -172,7 +172,7 @@ func WarnOfSlurmHabits(a *command.App, c *cobra.Command, o *CreateOptions) {
 		a.Warn(fmt.Sprintf("-c is docker's --cpu-shares, and reserves no cores. For cores, use --cpus %d", n))
 	}
 	if flags.Changed("tty") && wallTime.MatchString(o.Image) {
-		a.Warn("-t is docker's --tty. For a time limit, use --time-limit, as in --time-limit 2h")
+		a.Warn("-t is docker's --tty. For a time limit, use \"ddocker submit --time-limit 2h IMAGE COMMAND\"")
 	}
 	if ports := flags.Lookup("publish").Value.String(); flags.Changed("publish") && !strings.ContainsAny(ports, "0123456789") {
 		a.Warn("-p is docker's --publish. The cluster has no partitions: choose hardware with --gpus 1:MODEL or --type")

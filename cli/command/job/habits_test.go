@@ -106,8 +106,17 @@ func TestJobsStopMineStopsOnlyOwnJobsAndTheNewestFirst(t *testing.T) {
 	}
 }
 
+func TestRmLeavesAColleaguesSweepOfThatName(t *testing.T) {
+	g := serveJobs(t, protocol.Job{Name: "mine", Own: true, Done: 2}, protocol.Job{Name: "train", Done: 2})
+
+	g.Runs(t, "", "rm", "-f", "train", "mine").Wants(t, 0, "mine\n", "train")
+	if g.Received("DELETE /containers/train-1") || !g.Received("DELETE /containers/mine-1") {
+		t.Errorf("it has sent %q", g.Changes())
+	}
+}
+
 func TestRmTakesASweepAsAWholeOrNotAtAll(t *testing.T) {
-	g := serveJobs(t, protocol.Job{Name: "busy", Runs: 2}, protocol.Job{Name: "ended", Done: 2})
+	g := serveJobs(t, protocol.Job{Name: "busy", Own: true, Runs: 2}, protocol.Job{Name: "ended", Own: true, Done: 2})
 
 	g.Runs(t, "", "rm", "busy").Wants(t, 1, "", "nothing was removed")
 	g.Runs(t, "", "rm", "ended").Wants(t, 0, "ended\n")
