@@ -2,6 +2,7 @@ package nodetest
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"path/filepath"
 	"sync"
@@ -18,6 +19,7 @@ import (
 	"ddocker/network/relay"
 	"ddocker/node"
 	"ddocker/node/host"
+	"ddocker/protocol"
 	"ddocker/test/vnet"
 )
 
@@ -56,6 +58,9 @@ func (h *Host) Live() {
 		ReportLoad: func(gossip.Load) {}, Logger: slog.New(slog.NewTextHandler(&h.diary, nil)),
 		CheckStart:   func(context.Context, string, ledger.Occasion) error { return nil },
 		PrepareStart: func(context.Context, string) (func(), error) { return func() {}, nil }, StopsFile: filepath.Join(h.dir, "stops.json"),
+		Activities: func(context.Context, string) (map[string]protocol.Activity, error) {
+			return nil, errors.New("this host has no meter")
+		},
 	})
 	n := h.Node
 	h.End = func() { n.Stop(); n.Calls.Wait(); n.Cfg.Relay.Close() }
