@@ -88,6 +88,27 @@ func TestADrainedGPUStaysWithItsHolderAndIsNotGrantedAgain(t *testing.T) {
 	})
 }
 
+func TestAMoveGivesAnotherGPUOfTheSameHost(t *testing.T) {
+	inWorld(t, 1, func(t *testing.T, w *world) {
+		h := w.hosts[0]
+		h.plug("GPU-a", "GPU-b", "GPU-c")
+		w.found()
+		h.postBody(protocol.PathSettings, `{"stopped": "hold"}`)
+		h.mustRun(wanted{name: "nb", gpus: 1})
+		w.wantGPUs("nb", "GPU-a")
+
+		h.typeCommand("node drain " + h.name + " --gpu 0")
+		h.typeCommand("move nb")
+		w.wantGPUs("nb", "GPU-b")
+
+		h.halt("nb")
+		h.typeCommand("node drain " + h.name + " --gpu 1")
+		h.typeCommand("start --move nb")
+		w.wantGPUs("nb", "GPU-c")
+		w.wantSaid(h.refusalOf("run -d --gpus 2 busybox"), "has only 1× GPU in service")
+	})
+}
+
 func TestNobodyIsPreemptedForADrainedGPU(t *testing.T) {
 	inWorld(t, 1, func(t *testing.T, w *world) {
 		h := w.hosts[0]

@@ -72,6 +72,7 @@ const (
 	ChangeKilled      Change = "killed"       // by its host; Detail says why
 	ChangeGPUUnused   Change = "gpu-unused"   // only in a notice; Detail is the job
 	ChangeGPUTaken    Change = "gpu-taken"    // only in a notice; Detail is a process or container of User
+	ChangeStarved     Change = "starved"      // only in a notice; Detail is the lab's default of memory, if that was its limit
 	ChangeInTheWay    Change = "in-the-way"   // only in a notice; Detail is the reason for which it might be preempted
 )
 

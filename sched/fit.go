@@ -14,6 +14,8 @@ type Shortage struct {
 	// Why says how many suitable GPUs are unavailable, and why; empty: none. WhyNameless says it without
 	// who has them. For Unschedulable, see [RuledOut].
 	Why, WhyNameless string
+	// CountsHeld says that the GPUs in Free may be held: they are all that are in service.
+	CountsHeld bool
 	// Instead is an image that would run on the GPUs, for Unsuited; it may be empty.
 	Instead string
 }
@@ -71,7 +73,7 @@ func Fit(h *Host, r *Request) (Shortage, bool) {
 					return unsuited, false
 				}
 			}
-			shortage.Host = h.Name
+			shortage.Host, shortage.CountsHeld = h.Name, h.HidesHolders
 			return shortage, false
 		}
 	}

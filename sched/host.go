@@ -26,6 +26,8 @@ type Host struct {
 	Held   Held
 	// IgnoresSizes means that small GPUs are not preferred: see [Host.GPUSize].
 	IgnoresSizes bool `json:"-"`
+	// HidesHolders marks a copy without its containers, whose open GPUs a refusal must not call free.
+	HidesHolders bool `json:"-"`
 }
 
 // GPU is a device that a container can get: a physical GPU, or a MIG device of one.

@@ -176,7 +176,9 @@ func (l Shortage) Predicate() string {
 		return "has " + Bytes(l.Free) + " free"
 	case NoGPU:
 		words := "has " + gpus(l.Free, l.What) + " free"
-		if l.Of == OfGPUMemory && l.Free == 0 {
+		if l.CountsHeld && l.Of != OfGPUMemory {
+			words = "has only " + gpus(l.Free, l.What) + " in service"
+		} else if l.Of == OfGPUMemory && l.Free == 0 {
 			words = "has no memory free on any " + l.What
 		} else if l.Of == OfGPUMemory {
 			words = "has at most " + Bytes(l.Free) + " free on one " + l.What

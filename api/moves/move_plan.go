@@ -197,7 +197,8 @@ func (m *planner) findTarget() (string, error) {
 	return n.Node, nil
 }
 
-// resize sets what the container asks of its next host, without any rule for hosts. It reports whether that is another size.
+// resize sets what the container asks of its next host, without any rule for hosts. It reports whether the container
+// needs other resources than it has.
 func (m *planner) resize(ctx context.Context) (resized bool, err error) {
 	r, was := &m.asked, &m.p.Request
 	kind, now, err := m.containers.ReadSize(r.Type, protocol.Size{NanoCPUs: r.NanoCPUs, Memory: r.Memory, GPUs: r.GPUs})
@@ -227,7 +228,10 @@ func (m *planner) resize(ctx context.Context) (resized bool, err error) {
 	if now.Ports = nil; resized {
 		m.Size = describeSize(&now)
 	}
-	return resized, nil
+
+	// Its own host may have another GPU for it.
+	hasDrainedGPU := ledger.See(m.Cfg.Log, func(l *ledger.Ledger) bool { return l.Node(m.p.Node).DrainUnder(&m.p.Grant) != nil })
+	return resized || hasDrainedGPU, nil
 }
 
 func describeSize(r *sched.Request) string {

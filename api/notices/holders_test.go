@@ -189,6 +189,24 @@ func TestTheOwnerOfAnUnpreemptableContainerHearsOfAWait(t *testing.T) {
 	}
 }
 
+func TestAnOwnerHearsOnceOfEveryKillForMemory(t *testing.T) {
+	for host, words := range map[string]string{
+		``:                                      "the lab's default of 2 GiB",
+		`"AutoRemove":true,"Memory":1073741824`: "a higher --memory",
+		`"Memory":1073741824`:                   `See "ddocker why nb"`,
+	} {
+		apitest.InWorld(t, 2, func(w *apitest.World) {
+			s := settings.Default()
+			s.ImageReplicas, s.Stopped, s.Defaults = 1, settings.StoppedRests, settings.Defaults{Memory: 2 << 30}
+			w.Configure(s)
+			w.RunAs("alice", "nb", `{"Image":"busybox","Labels":{"ddocker.node":"n1"},"HostConfig":{`+host+`}}`)
+			w.Hosts[0].Twin.Exit("nb", 137)
+			time.Sleep(time.Minute)
+			wantOne(w, listTexts(w, "alice", ledger.Member, protocol.NoticeMemory), "nb has run out of memory", words)
+		})
+	}
+}
+
 func TestAnOwnerHearsOfAnAdministratorsStop(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		h := w.Hosts[0]

@@ -66,7 +66,12 @@ func sayTooFew(l *ledger.Ledger) string {
 	if l.Settings().Limits == nil {
 		return "too few containers are spare"
 	}
-	return "too few containers are idle, past their time limit, spare or over quota"
+
+	const tooFew = "too few containers are idle, past their time limit, spare or over quota"
+	if l.HasExemptGPUs() {
+		return tooFew + ", not counting those with --rm or of compose"
+	}
+	return tooFew
 }
 
 // explainNoPreemption returns a sentence about a container within its owner's quota for which none is being preempted.

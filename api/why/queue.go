@@ -273,11 +273,11 @@ func (a *Explainer) outlookOf(l *ledger.Ledger, p *ledger.Placement, hosts []*sc
 	return all
 }
 
-// isKeptByFiles reports whether a queued container's files, volumes or networks exclude a host that its request admits.
+// isKeptByFiles reports whether a queued container's files, volumes or networks exclude a host that could hold it.
 func isKeptByFiles(l *ledger.Ledger, p *ledger.Placement) bool {
 	eligible := l.Eligibility(p, ledger.ForQueue)
 	return slices.ContainsFunc(l.Hosts(), func(h *sched.Host) bool {
-		if _, isAdmitted := p.Request.Admits(h); !isAdmitted {
+		if _, isAdmitted := p.Request.Admits(h); !isAdmitted || !l.CouldHold(h.ID, reservationOf(p)) {
 			return false
 		}
 		x, isOut := eligible.RulesOut(l.Node(h.ID))

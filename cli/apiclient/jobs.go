@@ -174,7 +174,7 @@ func (c *Connection) JobNamed(ctx context.Context, name string, err error) *prot
 	}
 	job, err := c.Job(ctx, name)
 	hasOtherNames := slices.ContainsFunc(job.Members, func(m protocol.Member) bool { return m.Name != name })
-	isOthersSweep := job.Nodes == 0 && !job.Own
+	isOthersSweep := job.Nodes == 0 && job.Own != nil && !*job.Own
 	if err != nil || !hasOtherNames || isOthersSweep {
 		return nil
 	}

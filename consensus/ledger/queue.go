@@ -417,7 +417,7 @@ func (l *Ledger) CouldStand(node string, c *Reserve) (sched.Shortage, bool) {
 // emptied returns the node's host as if it held nothing, and all GPUs were open. Drains stay, because waiting does not end them.
 func emptied(n *Node) *sched.Host {
 	h := inService(n)
-	h.Unschedulable = n.host.Unschedulable
+	h.Unschedulable, h.HidesHolders = n.host.Unschedulable, len(n.DrainedGPUs) > 0
 	for i := range h.GPUs {
 		h.GPUs[i].Unavailable = n.drainOf(&h.GPUs[i]).Unavailability()
 	}

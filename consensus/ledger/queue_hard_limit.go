@@ -43,6 +43,9 @@ func (l *Ledger) noteExempt(p *Placement) {
 	}
 }
 
+// HasExemptGPUs reports whether a container that is never preempted has GPUs, or is about to get some.
+func (l *Ledger) HasExemptGPUs() bool { return len(l.exempt.ids) > 0 }
+
 // findExemptGPUs returns what counts for an owner's hard limit, without the placement but.
 func (l *Ledger) findExemptGPUs(owner, but string) *exemptGPUs {
 	has := &exemptGPUs{held: gpuSet{}}

@@ -1,6 +1,10 @@
 package runner
 
-import "ddocker/consensus/ledger"
+import (
+	"fmt"
+
+	"ddocker/consensus/ledger"
+)
 
 // The ledger grants no drained GPU, but a container may still hold one from before the drain. It keeps that GPU while it runs,
 // and through a restart. It does not begin a new run on it.
@@ -27,7 +31,5 @@ func (n *Runners) checkUndrained(p *ledger.Placement) error {
 		return err
 	}
 
-	refusal := ledger.Refuse(ledger.Full, ledger.Sentencef("container %s cannot start on the GPU that it holds: %s", p.Name, why))
-	refusal.Prospect = ledger.Unfit
-	return refusal
+	return &ledger.Refusal{Code: ledger.Full, Prospect: ledger.Unfit, Message: fmt.Sprintf("container %s cannot start on the GPU that it holds: %s", p.Name, why)}
 }

@@ -265,6 +265,14 @@ func writeLimits(body []byte, c ledger.Limit, shared sched.CPUSet, now *engine.C
 	for _, key := range []string{"NanoCpus", "CpuQuota", "CpuPeriod", "CpusetCpus"} {
 		top.Remove(key)
 	}
+
+	// With the lab's default, the engine has chosen a limit for swap, and would refuse more memory than that.
+	var swap struct{ MemorySwap int64 }
+	hasDefault := now.Memory == 0 && now.Labels[engine.LabelDefaults] != ""
+	if hasDefault && wanted.Memory > 0 && json.Unmarshal(body, &swap) == nil && swap.MemorySwap == 0 {
+		top.Set("MemorySwap", 2*wanted.Memory)
+	}
+
 	milli, on := c.MilliCPU, shared
 	if c.Pin.Count() > 0 {
 		// A quota that the container had before cannot be removed, so it is set to match the cores.

@@ -35,6 +35,9 @@ func (n *Runners) NoteEvent(e engine.Event) {
 	if e.Action == "die" {
 		n.sweepLayers(p.ID)
 	}
+	if e.Action == "oom" {
+		n.InBackground("starved "+p.ID, func() error { n.reportStarved(p); return nil })
+	}
 
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -111,8 +111,8 @@ func tellDrainedGPU(l *ledger.Ledger, p *ledger.Placement) []Notice {
 		return nil
 	}
 
-	text := say("%s holds %s of %s, which %s has drained%s: it keeps that GPU until it stops, and does not get it again",
-		p.Name, protocol.NameGPU(n.IndexOf(d.UUID), d.UUID), n.Name, d.By, sayDrainReason(d.Reason))
+	text := say("%s holds %s of %s, which %s has drained%s: it keeps that GPU while it runs or restarts. To restart it on another one: %s",
+		p.Name, protocol.NameGPU(n.IndexOf(d.UUID), d.UUID), n.Name, d.By, sayDrainReason(d.Reason), advice.Command("ddocker move "+p.Name))
 	return tellOwner(p, protocol.NoticeGPUDrained, d.At, text)
 }
 

@@ -30,6 +30,8 @@ func listImpacts(l *ledger.Ledger, r Reader) (list []Notice) {
 			n.Event, n.Container, n.Job = protocol.NoticeGPUUnused, impact.Things[0].Name, impact.Detail
 		case protocol.ChangeGPUTaken:
 			n.Event, n.Container, n.Host, n.Text = protocol.NoticeGPUTaken, impact.Things[0].Name, impact.By, tellGPUTaken(&impact, r)
+		case protocol.ChangeStarved:
+			n.Event, n.Container, n.Text = protocol.NoticeMemory, impact.Things[0].Name, tellStarved(&impact)
 		case protocol.ChangeInTheWay:
 			n.Event, n.Container, n.Text = protocol.NoticeInTheWay, impact.Things[0].Name, tellInTheWay(&impact)
 		}
@@ -92,6 +94,14 @@ func tellGPUTaken(impact *ledger.Impact, r Reader) Text {
 
 	return say("on host %s, %s has used a GPU that it was not granted. That GPU belongs to %s of %s, which may slow down or run out of GPU memory. See %s",
 		impact.By, who, sayThingsWith(impact, ""), cmp.Or(impact.To, "the lab"), advice.Command("ddocker nvidia-smi"))
+}
+
+func tellStarved(impact *ledger.Impact) Text {
+	text := say("your %s has run out of memory on host %s, and a process was killed", sayThingsWith(impact, ""), impact.By)
+	if impact.Detail == "" {
+		return text.then(": give it a higher --memory")
+	}
+	return text.then(". Without --memory, it has the lab's default of %s", impact.Detail)
 }
 
 func tellInTheWay(impact *ledger.Impact) Text {

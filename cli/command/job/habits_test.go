@@ -107,7 +107,7 @@ func TestJobsStopMineStopsOnlyOwnJobsAndTheNewestFirst(t *testing.T) {
 }
 
 func TestRmLeavesAColleaguesSweepOfThatName(t *testing.T) {
-	g := serveJobs(t, protocol.Job{Name: "mine", Own: true, Done: 2}, protocol.Job{Name: "train", Done: 2})
+	g := serveJobs(t, protocol.Job{Name: "mine", Own: new(true), Done: 2}, protocol.Job{Name: "train", Own: new(false), Done: 2})
 
 	g.Runs(t, "", "rm", "-f", "train", "mine").Wants(t, 0, "mine\n", "train")
 	if g.Received("DELETE /containers/train-1") || !g.Received("DELETE /containers/mine-1") {
@@ -116,7 +116,7 @@ func TestRmLeavesAColleaguesSweepOfThatName(t *testing.T) {
 }
 
 func TestRmTakesASweepAsAWholeOrNotAtAll(t *testing.T) {
-	g := serveJobs(t, protocol.Job{Name: "busy", Own: true, Runs: 2}, protocol.Job{Name: "ended", Own: true, Done: 2})
+	g := serveJobs(t, protocol.Job{Name: "busy", Own: new(true), Runs: 2}, protocol.Job{Name: "ended", Own: new(true), Done: 2})
 
 	g.Runs(t, "", "rm", "busy").Wants(t, 1, "", "nothing was removed")
 	g.Runs(t, "", "rm", "ended").Wants(t, 0, "ended\n")
