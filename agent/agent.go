@@ -293,7 +293,7 @@ func (a *agent) buildNode() {
 			Self: a.ID.NodeID(), Name: a.Cfg.Name, Log: a.Log, Engine: a.engine, Socket: a.Cfg.Socket,
 			Node: a.node, Images: a.node.Images, ImageIDs: a.library, Accounts: a.accounts,
 			Datasets: a.node.Datasets, DatasetStore: a.data,
-			SMI: smi, GPUs: m.GPUs, Audit: a.audit, Logger: a.Cfg.Logger, Crash: a.Cfg.Crash,
+			SMI: smi, GPUs: meter.HoldersGPUs, Audit: a.audit, Logger: a.Cfg.Logger, Crash: a.Cfg.Crash,
 			BootMounts:  func() []string { return probe.ListBootMounts(networkTypes) },
 			AdmittedDir: filepath.Join(a.Cfg.DataDir, dirAdmitted),
 			BuiltFile:   filepath.Join(a.Cfg.DataDir, membership.FileBuilt),

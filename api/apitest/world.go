@@ -192,7 +192,7 @@ func (w *World) Add(name string) {
 			Datasets: h.Node.Datasets, DatasetStore: data,
 			SMI:      func(context.Context, []string) (string, error) { return "cards of " + name, nil },
 			Accounts: accounts.Open(filepath.Join(w.TempDir(), "accounts.json"), w.directory(), slog.New(slog.DiscardHandler)),
-			GPUs:     h.Machine.GPUs, Audit: h.Audit, Logger: slog.New(slog.DiscardHandler),
+			GPUs:     meter.HoldersGPUs, Audit: h.Audit, Logger: slog.New(slog.DiscardHandler),
 			Usage:       meter,
 			Disks:       h.Node.Cfg.Disks,
 			AdmittedDir: w.TempDir(), BuiltFile: filepath.Join(w.TempDir(), "built.json"),

@@ -180,7 +180,7 @@ type Config struct {
 	ImageIDs ImageIDs
 	// SMI returns the output of nvidia-smi on this machine for these arguments.
 	SMI func(ctx context.Context, args []string) (string, error)
-	// GPUs returns this machine's GPUs, and which processes use them.
+	// GPUs returns this machine's GPUs, with only the work of the containers that hold them.
 	GPUs func() gpu.State
 	// Audit records who did what through this node.
 	Audit *audit.Log

@@ -322,7 +322,7 @@ func (l *Local) pass(w http.ResponseWriter, r *http.Request, version, path strin
 		out.URL.Path = "/v" + version + out.URL.Path
 	}
 	if path == wire.PathContainers {
-		WriteLoads(w.Header(), l.Cfg.Usage.HoldersGPUs())
+		WriteLoads(w.Header(), l.Cfg.GPUs())
 	}
 	if fields := ImageIDFields(r.Method, path); fields != nil && l.ownIDs() {
 		l.translate(w, out, path, fields)

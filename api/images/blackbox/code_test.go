@@ -162,9 +162,10 @@ func TestCodeIsRefusedBeforeItsUpload(t *testing.T) {
 		h, path := w.Hosts[0], codePath("base:1", "files")
 		for _, method := range []string{wire.Get, wire.Post} {
 			h.Want(http.StatusRequestEntityTooLarge, ".ddockerignore", method, strings.Replace(path, "size=5", fmt.Sprint("size=", images.MaxCodeLayer+1), 1), "")
-			for _, bad := range []string{strings.Replace(path, "size=5", "size=-5", 1), strings.Replace(path, "sha256", "md5", 1), path + "&commit=main", codePath("../x", "files")} {
+			for _, bad := range []string{strings.Replace(path, "size=5", "size=-5", 1), strings.Replace(path, "sha256", "md5", 1), path + "&commit=main"} {
 				h.Want(http.StatusBadRequest, "a directory needs", method, bad, "")
 			}
+			h.Want(http.StatusBadRequest, "is no valid name of an image", method, codePath("../x", "files"), "")
 		}
 	})
 }
