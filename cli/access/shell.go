@@ -49,5 +49,5 @@ func (s *Shell) HasEnded(ctx context.Context) bool {
 func (s *Shell) Resize(ctx context.Context, rows, columns uint) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	s.session.Docker.ContainerExecResize(ctx, s.id, container.ResizeOptions{Height: rows, Width: columns}) // fails if it has ended
+	_ = s.session.Docker.ContainerExecResize(ctx, s.id, container.ResizeOptions{Height: rows, Width: columns}) // fails if it has ended
 }

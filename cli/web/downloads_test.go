@@ -117,7 +117,7 @@ func TestADownloadThatBreaksOffIsNotTakenForTheWhole(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			defer page.CloseNow()
+			defer func() { _ = page.CloseNow() }() // the server may have closed it
 			var told step
 			if err := wsjson.Read(t.Context(), page, &told); err != nil {
 				t.Fatal(err)
