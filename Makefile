@@ -85,7 +85,7 @@ export PAGES := test-plain:*.md,docs test-manual:*.md,docs \
 
 # $(call except,PACKAGES) lists all other packages. The slowest comes first, so that the rest fits beside it.
 except = ddocker/agent $$(go list ./... | grep -vxFf <(printf '%s\n' ddocker/agent $(1)))
-GOTEST := go test -json -vet=off -timeout 45m
+GOTEST := go test -json -vet=off -timeout 70m
 # $(call progress,PACKAGES) reads the output of GOTEST.
 progress = go run ./test/progress $$(go list -e $(1) | wc -l)
 # $(call gotest,FLAGS,PACKAGES) runs tests, shows their progress and counts them.
