@@ -90,7 +90,7 @@ func (n *Node) Run(ctx context.Context, mayWork func(context.Context) bool) {
 	running.Go(func() { n.WatchSilence(ctx) })
 	running.Go(func() { n.GPUs.Run(ctx) })
 	running.Go(func() { n.Runners.WatchShares(ctx) })
-	running.Go(func() { queue.ReportHoldups(ctx, n.Host) })
+	running.Go(func() { queue.ReportBlockers(ctx, n.Host) })
 	running.Go(func() { n.Runners.ArchiveLoop(ctx) })
 	running.Go(func() { n.reconcileLoop(ctx) })
 	running.Go(func() { n.Creator.StartsLoop(ctx) })

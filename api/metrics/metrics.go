@@ -149,9 +149,9 @@ func (s *scrape) gpu(g *usage.GPU, meter *usage.Meter) {
 	for i := range g.Shares {
 		s.share(&g.Shares[i], meter)
 	}
-	for i := range g.Outsiders {
-		if percent, known := g.Outsiders[i].Utilization(); known && g.Container != "" { // the holder's series leaves that out
-			s.adderFor(&g.Outsiders[i])("utilization_ratio", utilizationHelp, float64(percent)/100)
+	for i := range g.Intruders {
+		if percent, known := g.Intruders[i].Utilization(); known && g.Container != "" { // the holder's series leaves that out
+			s.adderFor(&g.Intruders[i])("utilization_ratio", utilizationHelp, float64(percent)/100)
 		}
 	}
 	add := s.adderFor(g)

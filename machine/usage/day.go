@@ -56,11 +56,11 @@ func (d *day) count(m Moment, at int, lasted time.Duration) {
 		if g.Free || g.open {
 			d.add(subject{free, "", g.Model}, at, max(0, left))
 		}
-		if g.User != "" && len(g.Shares) == 0 && !g.isOnlyOutsiders {
+		if g.User != "" && len(g.Shares) == 0 && !g.isOnlyIntruders {
 			d.countHeld(&g, at, ms)
 		}
-		for i := range g.Outsiders {
-			d.countHeld(&g.Outsiders[i], at, ms/int64(len(g.Outsiders)))
+		for i := range g.Intruders {
+			d.countHeld(&g.Intruders[i], at, ms/int64(len(g.Intruders)))
 		}
 	}
 	for _, w := range m.Waiters {

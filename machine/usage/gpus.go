@@ -28,7 +28,7 @@ type gpuWatch struct {
 type gpuPast struct {
 	seen   time.Time
 	bursts int
-	// active is when a kernel ran last that was no outsider's, or when that was last unknown.
+	// active is when a kernel ran last that was no intruder's, or when that was last unknown.
 	active time.Time
 	// unattributed is the same, without the kernels of which the driver has named the process.
 	unattributed time.Time
@@ -38,7 +38,7 @@ type gpuPast struct {
 	missed bool
 }
 
-// note takes a reading, and its parts without outsiders. It may be the same as the last.
+// note takes a reading, and its parts without intruders. It may be the same as the last.
 func (w *gpuWatch) note(gpus, parts []gpu.GPU, now time.Time) {
 	maps.DeleteFunc(w.gpus, func(_ string, past *gpuPast) bool { return now.Sub(past.seen) > maxAbsence })
 	for uuid, past := range w.gpus {

@@ -30,16 +30,16 @@ type GPU struct {
 	Free    bool
 	Drained bool     // the GPU itself is out of service
 	Reading *gpu.GPU // nil if the driver does not show it
-	// Outsiders has the GPU once for each User whose processes use it without a grant.
-	Outsiders []GPU
+	// Intruders has the GPU once for each User whose processes use it without a grant.
+	Intruders []GPU
 
-	part *gpu.GPU      // the part of Reading that is of Container, or of an outsider
+	part *gpu.GPU      // the part of Reading that is of Container, or of an intruder
 	open bool          // it is shared, and may take more shares
 	id   string        // of Container, if it is the cluster's
 	runs bool          // that container runs
 	idle time.Duration // and has done no work for so long
-	// isOnlyOutsiders says that nobody holds it, and that Outsiders has all whose hours count.
-	isOnlyOutsiders bool
+	// isOnlyIntruders says that nobody holds it, and that Intruders has all whose hours count.
+	isOnlyIntruders bool
 }
 
 // Waiter is a container in the queue. It is counted by the host that has it meanwhile.
@@ -76,10 +76,10 @@ func join(l *ledger.Ledger, node string, state gpu.State) (m Moment) {
 
 	for i, g := range h.GPUs {
 		device, why := &m.GPUs[i], n.BeneathDrain(&g)
-		device.separateOutsiders(l, why.Fault == sched.GPUBusy)
+		device.separateIntruders(l, why.Fault == sched.GPUBusy)
 		// The GPU stays busy for a while after such a process has ended.
 		isByProcess := why == sched.BusyWithProcess(why.By) && device.Reading != nil
-		device.isOnlyOutsiders = device.User == Outside && device.Container == "" && (isByProcess || len(device.Outsiders) > 0)
+		device.isOnlyIntruders = device.User == Outside && device.Container == "" && (isByProcess || len(device.Intruders) > 0)
 	}
 	return m
 }

@@ -10,18 +10,18 @@ import (
 	"ddocker/protocol"
 )
 
-// holdupsEvery is how often a host looks which of its containers are in the way, while there is a queue.
-const holdupsEvery = 10 * time.Second
+// blockersEvery is how often a host looks which of its containers are in the way, while there is a queue.
+const blockersEvery = 10 * time.Second
 
-// ReportHoldups tells the owners of this host's [ledger.Holdup]s, until ctx ends.
-func ReportHoldups(ctx context.Context, n *host.Host) {
+// ReportBlockers tells the owners of this host's [ledger.Blocker]s, until ctx ends.
+func ReportBlockers(ctx context.Context, n *host.Host) {
 	var wasStopped map[string]bool // by placement
-	for clock.Tick(ctx, holdupsEvery) {
+	for clock.Tick(ctx, blockersEvery) {
 		var impacts []ledger.Impact
 		isStopped := map[string]bool{}
-		holdups := findHoldups(ctx, n)
+		blockers := findBlockers(ctx, n)
 		n.Cfg.Log.View(func(l *ledger.Ledger) {
-			for _, h := range holdups {
+			for _, h := range blockers {
 				// A container that restarts looks stopped for a moment.
 				id := h.Holder.ID
 				isStopped[id] = h.Reason == ledger.ReasonStopped
@@ -35,11 +35,11 @@ func ReportHoldups(ctx context.Context, n *host.Host) {
 	}
 }
 
-func findHoldups(ctx context.Context, n *host.Host) []ledger.Holdup {
-	mayHoldUp := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool {
+func findBlockers(ctx context.Context, n *host.Host) []ledger.Blocker {
+	mayBlock := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool {
 		return l.HasQueue() && l.Node(n.Cfg.ID) != nil && l.Host(n.Cfg.ID).Held.Containers > 0
 	})
-	if !mayHoldUp {
+	if !mayBlock {
 		return nil
 	}
 
@@ -47,5 +47,5 @@ func findHoldups(ctx context.Context, n *host.Host) []ledger.Holdup {
 	if err != nil { // that proves no container stopped
 		return nil
 	}
-	return ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []ledger.Holdup { return l.ListHoldups(n.Cfg.ID, running, time.Now()) })
+	return ledger.See(n.Cfg.Log, func(l *ledger.Ledger) []ledger.Blocker { return l.ListBlockers(n.Cfg.ID, running, time.Now()) })
 }

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// holdupPatience is how long a container must have been queued until those in its way are told.
-	holdupPatience = time.Minute
+	// blockerPatience is how long a container must have been queued until those in its way are told.
+	blockerPatience = time.Minute
 	// idleWithoutLimit stands for the limit idle where there is none. It only leads to a notice.
 	idleWithoutLimit = time.Hour
 )
@@ -18,22 +18,22 @@ const (
 // ReasonStopped is no reason for a preemption: under the setting "hold", a stopped container keeps its resources.
 const ReasonStopped Reason = "stopped"
 
-// Holdup is a container that keeps a queued one waiting, and for which only its owner can make room. It is only shown: Apply and
+// Blocker is a container that keeps a queued one waiting, and for which only its owner can make room. It is only shown: Apply and
 // the queue never read it.
-type Holdup struct {
+type Blocker struct {
 	Holder *Placement
 	Reason Reason
 }
 
-// ListHoldups returns the holdups of a node whose owners are yet to be told. Running has the node's running containers by their IDs.
-func (l *Ledger) ListHoldups(node string, running map[string]protocol.Activity, now time.Time) (holdups []Holdup) {
+// ListBlockers returns the blockers of a node whose owners are yet to be told. Running has the node's running containers by their IDs.
+func (l *Ledger) ListBlockers(node string, running map[string]protocol.Activity, now time.Time) (blockers []Blocker) {
 	quotas := l.Quotas()
-	var due, suspects []Holdup
+	var due, suspects []Blocker
 	for _, p := range l.Live(node) {
 		if reason := quotas.findReasonToYield(p, running, now); reason != "" {
-			due = append(due, Holdup{p, reason})
+			due = append(due, Blocker{p, reason})
 			if !quotas.wouldPreempt(p, reason) && l.DraftReport(p, protocol.ChangeInTheWay, "", "", now) != nil {
-				suspects = append(suspects, Holdup{p, reason})
+				suspects = append(suspects, Blocker{p, reason})
 			}
 		}
 	}
@@ -45,10 +45,10 @@ func (l *Ledger) ListHoldups(node string, running map[string]protocol.Activity, 
 	for _, h := range suspects {
 		isInWay := func(w *Placement) bool { return l.isInWay(h.Holder, w, quotas.listYielding(due, w)) }
 		if slices.ContainsFunc(waiters, isInWay) {
-			holdups = append(holdups, h)
+			blockers = append(blockers, h)
 		}
 	}
-	return holdups
+	return blockers
 }
 
 // findReasonToYield returns why a container should leave its resources to others, whether or not it can be preempted, or "".
@@ -61,7 +61,7 @@ func (s *Quotas) findReasonToYield(p *Placement, running map[string]protocol.Act
 	activity, runs := running[p.Container]
 	isIdleWithoutLimit := s.Of(p.CountsFor()).Idle == 0 && activity.Idle >= idleWithoutLimit
 	switch {
-	case !runs && !s.ledger.MayRest(p) && now.Sub(p.HeldSince()) >= holdupPatience:
+	case !runs && !s.ledger.MayRest(p) && now.Sub(p.HeldSince()) >= blockerPatience:
 		return ReasonStopped
 	case !runs:
 		return ""
@@ -86,7 +86,7 @@ func (s *Quotas) wouldPreempt(p *Placement, r Reason) bool {
 }
 
 // listYielding returns the containers whose reasons count for a queue entry. One that is unused is in everybody's way.
-func (s *Quotas) listYielding(due []Holdup, w *Placement) (list []*Placement) {
+func (s *Quotas) listYielding(due []Blocker, w *Placement) (list []*Placement) {
 	for _, h := range due {
 		isUnused := h.Reason == ReasonIdle || h.Reason == ReasonStopped
 		if isUnused || s.Covers(w) && MayPreempt(w, h.Holder, h.Reason) {
@@ -101,7 +101,7 @@ func (l *Ledger) listWaitersFor(node string, now time.Time) (waiters []*Placemen
 	gate, isListed := l.GateAt(now), map[string]bool{}
 	queue := l.Queue(now)
 	for _, entry := range queue[:min(len(queue), maxAhead)] {
-		if entry.IsEarmarked() || now.Sub(entry.QueueEntry.Since) < holdupPatience || gate.Blocker(entry) != QueueBlockerNone {
+		if entry.IsEarmarked() || now.Sub(entry.QueueEntry.Since) < blockerPatience || gate.Blocker(entry) != QueueBlockerNone {
 			continue
 		}
 		for _, w := range l.Entrants(entry) {

@@ -8,7 +8,7 @@ import (
 	"ddocker/machine/gpu"
 )
 
-// An outsider is a process that uses a GPU without a grant. Its work is not the holder's, and counts for its own account.
+// An intruder is a process that uses a GPU without a grant. Its work is not the holder's, and counts for its own account.
 
 // selectProcesses returns the reading as if the GPU had only the wanted processes and bystanders. If it has left some out,
 // ByProcess says that the utilization is surely theirs.
@@ -39,18 +39,18 @@ func selectProcesses(g gpu.GPU, wanted func(gpu.Process) bool) gpu.GPU {
 	return part
 }
 
-// isOutsider reports whether a process is one. Holders are the cluster's containers on its GPU. If there is none, another
+// isIntruder reports whether a process is one. Holders are the cluster's containers on its GPU. If there is none, another
 // container may have the GPU from the host's own Docker.
-func isOutsider(p gpu.Process, holders []string) bool {
+func isIntruder(p gpu.Process, holders []string) bool {
 	isInOtherContainer := len(holders) > 0 && !slices.Contains(holders, p.Container)
 	return !p.Bystander() && (p.Container == "" || isInOtherContainer)
 }
 
-func withoutOutsiders(g gpu.GPU, holders []string) gpu.GPU {
-	return selectProcesses(g, func(p gpu.Process) bool { return !isOutsider(p, holders) })
+func withoutIntruders(g gpu.GPU, holders []string) gpu.GPU {
+	return selectProcesses(g, func(p gpu.Process) bool { return !isIntruder(p, holders) })
 }
 
-// holdersParts returns the readings without outsiders. The caller must hold mu.
+// holdersParts returns the readings without intruders. The caller must hold mu.
 func (w *watch) holdersParts(gpus []gpu.GPU) []gpu.GPU {
 	holders := map[string][]string{} // by UUID
 	for id, h := range w.holders {
@@ -61,7 +61,7 @@ func (w *watch) holdersParts(gpus []gpu.GPU) []gpu.GPU {
 
 	parts := make([]gpu.GPU, len(gpus))
 	for i, g := range gpus {
-		parts[i] = withoutOutsiders(g, holders[g.UUID])
+		parts[i] = withoutIntruders(g, holders[g.UUID])
 	}
 	return parts
 }
@@ -76,9 +76,9 @@ func (w *watch) HoldersGPUs() gpu.State {
 	return state
 }
 
-// separateOutsiders leaves the holders of a GPU their part of its reading. With isBusy, the host has found that the use by
-// outsiders lasts, and they are listed.
-func (g *GPU) separateOutsiders(l *ledger.Ledger, isBusy bool) {
+// separateIntruders leaves the holders of a GPU their part of its reading. With isBusy, the host has found that the use by
+// intruders lasts, and they are listed.
+func (g *GPU) separateIntruders(l *ledger.Ledger, isBusy bool) {
 	if g.Reading == nil {
 		return
 	}
@@ -93,7 +93,7 @@ func (g *GPU) separateOutsiders(l *ledger.Ledger, isBusy bool) {
 		}
 	}
 
-	part := withoutOutsiders(*g.Reading, ids)
+	part := withoutIntruders(*g.Reading, ids)
 	for _, h := range holders {
 		if h.Container != "" {
 			h.part = &part
@@ -101,18 +101,18 @@ func (g *GPU) separateOutsiders(l *ledger.Ledger, isBusy bool) {
 	}
 
 	for _, p := range g.Reading.Processes {
-		if !isBusy || !isOutsider(p, ids) {
+		if !isBusy || !isIntruder(p, ids) {
 			continue
 		}
 		account := findAccount(l, p)
-		if !slices.ContainsFunc(g.Outsiders, func(o GPU) bool { return o.User == account }) {
-			part := selectProcesses(*g.Reading, func(q gpu.Process) bool { return isOutsider(q, ids) && findAccount(l, q) == account })
-			g.Outsiders = append(g.Outsiders, GPU{UUID: g.UUID, Index: g.Index, Model: g.Model, User: account, Reading: g.Reading, part: &part})
+		if !slices.ContainsFunc(g.Intruders, func(o GPU) bool { return o.User == account }) {
+			part := selectProcesses(*g.Reading, func(q gpu.Process) bool { return isIntruder(q, ids) && findAccount(l, q) == account })
+			g.Intruders = append(g.Intruders, GPU{UUID: g.UUID, Index: g.Index, Model: g.Model, User: account, Reading: g.Reading, part: &part})
 		}
 	}
 }
 
-// findAccount returns the user for whom the hours of an outsider count.
+// findAccount returns the user for whom the hours of an intruder count.
 func findAccount(l *ledger.Ledger, p gpu.Process) string {
 	if p.Container == "" {
 		return cmp.Or(p.User, Outside)
