@@ -171,7 +171,9 @@ func (c *colleagues) listNews(user string, since time.Time) (texts []string) {
 	c.must(c.request(user, http.MethodGet, protocol.PathNotices, &notices))
 	for _, n := range notices {
 		isOfCommand := n.Event == protocol.NoticeRemoved || n.Event == protocol.NoticeChanged
-		if isOfCommand && n.User == user && !n.At.Before(since) {
+		// Each survey starts and stops all containers. Its notices must not pass for those of a command.
+		isOfSurvey := strings.HasPrefix(n.Text, administrator+" has stopped your container")
+		if isOfCommand && !isOfSurvey && n.User == user && !n.At.Before(since) {
 			texts = append(texts, n.Text)
 		}
 	}
