@@ -108,9 +108,10 @@ func TestJobsStopMineStopsOnlyOwnJobsAndTheNewestFirst(t *testing.T) {
 
 func TestRmLeavesAColleaguesSweepOfThatName(t *testing.T) {
 	g := serveJobs(t, protocol.Job{Name: "mine", Own: new(true), Done: 2}, protocol.Job{Name: "train", Own: new(false), Done: 2})
+	g.Answers("DELETE /containers/train", http.StatusNotFound, `{"message":"No such container: train"}`)
 
 	g.Runs(t, "", "rm", "-f", "train", "mine").Wants(t, 0, "mine\n", "train")
-	if g.Received("DELETE /containers/train-1") || !g.Received("DELETE /containers/mine-1") {
+	if g.Received("DELETE /containers/train-1?force=1") || !g.Received("DELETE /containers/mine-1?force=1") {
 		t.Errorf("it has sent %q", g.Changes())
 	}
 }
