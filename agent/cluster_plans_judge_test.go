@@ -156,7 +156,9 @@ func (c *colleagues) judgeNotices(command plannedCommand, want prediction, now a
 		news := c.listNews(t.owner, began)
 		isTold := slices.ContainsFunc(news, func(text string) bool {
 			isIncluded := strings.Contains(text, t.name) || strings.Contains(text, " more")
-			return isIncluded && strings.Contains(text, command.user)
+			// Each survey starts and stops all containers. Its notices must not pass for those of a command.
+			isOfSurvey := strings.HasPrefix(text, administrator+" has stopped your container")
+			return isIncluded && !isOfSurvey && strings.Contains(text, command.user)
 		})
 		if !isTold {
 			c.t.Errorf("the owner of %s has no notice of it, only %q", t, news)
@@ -171,9 +173,7 @@ func (c *colleagues) listNews(user string, since time.Time) (texts []string) {
 	c.must(c.request(user, http.MethodGet, protocol.PathNotices, &notices))
 	for _, n := range notices {
 		isOfCommand := n.Event == protocol.NoticeRemoved || n.Event == protocol.NoticeChanged
-		// Each survey starts and stops all containers. Its notices must not pass for those of a command.
-		isOfSurvey := strings.HasPrefix(n.Text, administrator+" has stopped your container")
-		if isOfCommand && !isOfSurvey && n.User == user && !n.At.Before(since) {
+		if isOfCommand && n.User == user && !n.At.Before(since) {
 			texts = append(texts, n.Text)
 		}
 	}

@@ -154,17 +154,18 @@ func (c *colleagues) play(seed uint64) {
 	}
 
 	c.t.Log("only plans")
+	time.Sleep(time.Second) // the last survey's stops have left notices
 	asked := time.Now()
 	for _, draw := range deck {
 		_, _ = draw().plan()
 	}
 	time.Sleep(sweptWithin) // this also shows what the earlier commands delete late
-	c.judgePlan(plannedCommand{}, protocol.Plan{}, asked)
 	for _, user := range allColleagues() {
 		if news := c.listNews(user, asked); len(news) > 0 {
 			c.t.Errorf("plans alone have told %s: %q", user, news)
 		}
 	}
+	c.judgePlan(plannedCommand{}, protocol.Plan{}, asked)
 }
 
 func (c *colleagues) runAndJudge(command plannedCommand) {
