@@ -72,7 +72,7 @@ func gpuFaults(f *Facts) (found []complaint) {
 			if g.Fault == gpu.FaultNeedsReset && g.Record != "" {
 				remedy += `; the agent cannot detect that reset, so afterwards run "` + advice.Shell("rm", g.Record) + `"`
 			}
-			// Whoever has drained it knows of the fault, and may wait weeks for a new card.
+			// For a drained GPU this is only a note: the fault is known, and a replacement may take weeks.
 			found = append(found, complaint{Problem: "GPU " + whole + " is unavailable: " + g.Unavailable, Command: "reboot", Advice: remedy, Note: f.isDrained(&g)})
 		}
 	}

@@ -167,7 +167,7 @@ func (r *nodeRow) addDrainedGPUs(n *ledger.Node) {
 	}
 }
 
-// warnOfDrainedGPUs tells whoever activates a node that this does not put its GPUs back.
+// warnOfDrainedGPUs warns that activating a node leaves its drained GPUs out of service.
 func warnOfDrainedGPUs(w http.ResponseWriter, n *ledger.Node) {
 	for _, d := range n.DrainedGPUs {
 		wire.Warn(w.Header(), fmt.Sprintf(`%s, and stays so: to end that, run "ddocker node activate %s --gpu %s"`, n.DescribeDrain(&d), n.Name, n.GPURef(d.UUID)))

@@ -12,7 +12,7 @@ import (
 	"ddocker/sched"
 )
 
-// An administrator can take single GPUs out of service. Such a GPU is not granted, but whoever holds it keeps it.
+// An administrator can take single GPUs out of service. No new container gets such a GPU, but its present holder keeps it.
 
 // maxDrainedGPUs bounds the drained GPUs of a node, including those that it no longer has.
 const maxDrainedGPUs = 256

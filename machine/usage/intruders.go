@@ -112,7 +112,7 @@ func (g *GPU) separateIntruders(l *ledger.Ledger, isBusy bool) {
 	}
 }
 
-// findAccount returns the user for whom the hours of an intruder count.
+// findAccount returns the account to which an intruder's hours are charged.
 func findAccount(l *ledger.Ledger, p gpu.Process) string {
 	if p.Container == "" {
 		return cmp.Or(p.User, Outside)

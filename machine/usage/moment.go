@@ -38,7 +38,7 @@ type GPU struct {
 	id   string        // of Container, if it is the cluster's
 	runs bool          // that container runs
 	idle time.Duration // and has done no work for so long
-	// isOnlyIntruders says that nobody holds it, and that Intruders has all whose hours count.
+	// isOnlyIntruders says that no container holds the GPU, so its hours are charged only to Intruders.
 	isOnlyIntruders bool
 }
 

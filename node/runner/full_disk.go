@@ -55,7 +55,7 @@ func (n *Runners) saveState(listed engine.Container) error {
 		return err
 	}
 
-	// Until this works, nobody is offered to remove the very container that has filled the disk.
+	// The engine needs space to save the state. Without that, the container that has filled the disk stays listed as running.
 	n.Cfg.Files.MakeRoom(n.Life)
 	return n.setRestart(container, has.Restart)
 }
