@@ -100,6 +100,8 @@ func (s *itemList) add(part protocol.DiskItem, host string, size int64) *protoco
 	return item
 }
 
+// noteUse counts the use of by as a use of the item. Engines do not record when a volume or an image was last used, so that
+// time comes from the containers that still exist.
 func noteUse(item, by *protocol.DiskItem) {
 	item.InUse = item.InUse || by.InUse
 	if by.LastUsed.After(item.LastUsed) {

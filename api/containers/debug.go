@@ -23,7 +23,8 @@ import (
 // A copy for "ddocker debug" is an ordinary container with --rm, made from an image with the original's files. Nothing has to
 // remember either of them: the image is removed right after the create, and the copy ends with the connection to its input.
 
-// createCopy serves [protocol.PathDebug].
+// createCopy serves [protocol.PathDebug]. Only a copy that was started removes itself, so it stays if its client is killed
+// between the create and the start.
 func (a *Containers) createCopy(w http.ResponseWriter, c *fleet.Call) error {
 	var size protocol.Size
 	if err := json.NewDecoder(http.MaxBytesReader(w, c.Body, wire.MaxBody)).Decode(&size); err != nil {

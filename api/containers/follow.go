@@ -198,7 +198,9 @@ func (a *Containers) couldStand(r *ledger.Reserve) bool {
 	return slices.ContainsFunc(nodes, a.Hosts.Answers)
 }
 
-// draftFollowers lets those volumes follow an order that would do so in a create, or in its first moments in the queue.
+// draftFollowers lets those volumes follow an order that would do so in a create, or in its first moments in the queue. Unlike
+// a create, it frees no places, because a dry run must change nothing. So a container that has never started keeps its volume
+// here, although a create may take that away.
 func (a *Containers) draftFollowers(ctx context.Context, o *Order) {
 	r := &o.Reserve
 	hasCapacity := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.FindHostFor(r, time.Now(), l.NodeIDs()) != "" })

@@ -50,7 +50,8 @@ func (a *Containers) writeJobFiles(ctx context.Context, container string) {
 	}
 }
 
-// formatHostfile returns nothing unless the member is in a gang.
+// formatHostfile returns nothing unless the member is in a gang. Its slots are the GPUs in the ledger, so a user's own
+// NPROC_PER_NODE does not change them.
 func (a *Containers) formatHostfile(p *ledger.Placement) (text []byte) {
 	a.Cfg.Log.View(func(l *ledger.Ledger) {
 		for _, m := range l.Peers(p) {

@@ -318,6 +318,7 @@ func (p *restorePlan) listContainers() error {
 		return refusal
 	}
 	for _, q := range p.followers {
+		// A paused container counts as running. It comes back without the pause, because it is recreated.
 		var in struct{ State struct{ Running bool } }
 		if q.Rests() || p.a.ReadInspection(p.call.Context(), q.Node, q.Container, &in) == nil && !in.State.Running {
 			p.Stopped = append(p.Stopped, q.Name)

@@ -60,7 +60,8 @@ func (o *audience) withOwner(event []byte) (_ []byte, owner string) {
 	return wire.Set(event, "Actor/Attributes", wire.WithOwner(e.Actor.Attributes, owner)), owner
 }
 
-// withAccount is like withOwner for the account, which engines do not know.
+// withAccount is like withOwner for the account, which engines do not know. The account comes from the placement, so the past
+// events of a container that is removed by now lack it.
 func (o *audience) withAccount(event []byte) (_ []byte, account string) {
 	var e Event
 	if json.Unmarshal(event, &e) != nil || e.Type != "container" {

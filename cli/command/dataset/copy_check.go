@@ -22,7 +22,9 @@ import (
 // maxCompared is how many other versions are searched for the files of a destination, the newest first.
 const maxCompared = 20
 
-// checkDestination refuses a directory in which the version that an answer has would replace files, or mix with another version.
+// checkDestination refuses a directory in which the version that an answer has would replace files, or mix with another
+// version. It cannot recognize a version that was removed, or is older than the newest maxCompared. The files of such a version
+// stay beside the new ones, unless one has the same name.
 func (o *download) checkDestination(ctx context.Context, cluster *apiclient.Connection, answer http.Header, dir *os.Root) error {
 	if entries, _ := fs.ReadDir(dir.FS(), "."); len(entries) == 0 { // the copy reports a directory that cannot be used
 		return nil

@@ -44,7 +44,8 @@ func rehearse(ctx context.Context, a *command.App, o *submitOptions, points []ba
 	return tryMembers(ctx, a, *cluster, *o, missing)
 }
 
-// tryMembers returns the refusal that the creates of these members would get. It changes nothing.
+// tryMembers returns the refusal that the creates of these members would get. It changes nothing. No engine is asked to create
+// anything, so it cannot foresee what only an engine refuses, such as a missing source of --mount.
 func tryMembers(ctx context.Context, a *command.App, cluster apiclient.Connection, o submitOptions, missing []batch.Point) error {
 	if o.earlier != nil { // it still has the job's name, and the one that it will get is free
 		o.Name = o.earlier.plan.Name

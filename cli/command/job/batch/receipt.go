@@ -58,7 +58,8 @@ func (r *Receipt) note(name string, info fs.FileInfo) {
 	}
 }
 
-// Holds reports whether all entries are as the fetch has left them in the directory of a member. R may be nil.
+// Holds reports whether all entries are as the fetch has left them in the directory of a member. R may be nil. An edit during
+// the fetch has a time of change below Changed, so it is missed if it also keeps the file's size and time.
 func (r *Receipt) Holds(root *os.Root, member string) bool {
 	if r == nil || r.Boot == "" || r.Boot != code.BootID() || !code.ShowsChanges(root.Name()) {
 		return false
