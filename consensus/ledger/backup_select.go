@@ -61,6 +61,7 @@ func (l *Ledger) SelectPoint(s Subject, name string, at protocol.At) (*Copy, *Re
 	if refusal != nil {
 		return nil, refusal
 	}
+	// A point that an older release has stored without a check counts as consistent, because nothing speaks against it.
 	i := slices.IndexFunc(points, func(c *Copy) bool { return c.Consistency != protocol.Inconsistent })
 	if i < 0 && at.Point == 0 && l.isFailed(points[0]) {
 		return nil, RefuseInconsistent(s, name, points[0])

@@ -460,7 +460,9 @@ func (l *Ledger) settleLaunched(job string, members []*Placement) {
 	}
 }
 
-// findOutcome returns the outcome that follows from the members of a launched round, or nil if it goes on.
+// findOutcome returns the outcome that follows from the members of a launched round, or nil if it goes on. It knows only the
+// ends that are recorded. Ray's workers fail a minute after their head has ended, so such a gang fails if the end of rank 0 is
+// recorded later than that.
 func (l *Ledger) findOutcome(members []*Placement) *Outcome {
 	if rank := MissingRank(members); rank >= 0 {
 		return &Outcome{Kind: OutcomeGone, Rank: rank}

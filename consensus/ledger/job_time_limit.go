@@ -36,7 +36,8 @@ func (p *Placement) Deadline() time.Time {
 // HasTimedOut reports whether the container's last run was stopped at its time limit.
 func (p *Placement) HasTimedOut() bool { return p.End != nil && p.End.Cause == CauseTimeLimit }
 
-// spend counts a run that the cluster has interrupted, in the copy of a placement. End may be nil.
+// spend counts a run that the cluster has interrupted, in the copy of a placement. End may be nil. After a failover the lost
+// run does not count, because no holder has reported its end.
 func (p *Placement) spend(end *End) {
 	if end != nil && p.TimeLimit() > 0 {
 		p.changeJob(func(job *Job) { job.Spent = end.Spent })

@@ -36,7 +36,9 @@ type Impasse struct {
 }
 
 // Impasses judges the queue by the hosts as they will be when all containers have ended that end by themselves or can be
-// preempted. In doubt, a wait is ordinary. It is valid as long as its ledger does not change.
+// preempted. In doubt, a wait is ordinary. It is valid as long as its ledger does not change. A wait for the port of a plain
+// process counts as ordinary, and so does one for a volume that only an unmanaged container mounts, because the ledger cannot
+// tell when those end.
 type Impasses struct {
 	ledger *Ledger
 	now    time.Time
