@@ -55,7 +55,9 @@ func (e *Engine) FollowMemory(ctx context.Context, r *Run, needed func(bytes int
 	}
 }
 
-// neededSince returns the most that was held since an earlier reading. A spike between the two shows in the kernel's peak.
+// neededSince returns the most that was held since an earlier reading. A spike between the two shows in the kernel's peak. The
+// spike is missed if the cache of files has already raised that peak to the limit, and with cgroup v2 before Linux 5.19, which
+// has no such peak.
 func (now memoryReading) neededSince(before memoryReading) int64 {
 	if now.peak > before.peak {
 		return max(now.held, now.peak-max(before.other, now.other))

@@ -27,7 +27,8 @@ type Secrets struct {
 	Labels map[string]string
 }
 
-// AreForeignTo reports whether the container has secrets that its present owner has not given to it.
+// AreForeignTo reports whether the container has secrets that its present owner has not given to it. It cannot tell that of a
+// container that was given away and recreated before level 36, whose label names the new owner.
 func (s Secrets) AreForeignTo(owner string) bool {
 	return owner != "" && owner != s.Labels[protocol.LabelOwner] && !slices.Equal(s.Env, s.Replace(""))
 }

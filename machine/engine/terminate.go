@@ -39,7 +39,8 @@ func (e *Engine) Interrupt(ctx context.Context, id string, grace time.Duration) 
 	return e.stopAll(ctx, id, grace, untilSaved, SignalledNone, func(Signalled) {})
 }
 
-// AbandonStop is for a container that runs on although an earlier life of the agent has begun one of these stops.
+// AbandonStop is for a container that runs on although an earlier life of the agent has begun one of these stops. Only a
+// preemption that is called off gets here. After an aborted move, a launcher stays paused until its container restarts.
 func (e *Engine) AbandonStop(id string) {
 	if e.local {
 		inside.ResumeLaunchers(id)

@@ -9,7 +9,8 @@ import (
 	"ddocker/machine/gpu"
 )
 
-// peakWatch has the peaks and the work of one run of a job's member.
+// peakWatch has the peaks and the work of one run of a job's member. It is only in memory, so the GPUs' peak and the work begin
+// again when the agent restarts during a run, or the member moves.
 type peakWatch struct {
 	ledger.Peak
 	work     workWatch

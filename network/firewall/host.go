@@ -182,7 +182,8 @@ func (h *Host) rulesFor(four, translated bool) (Rules, bool) {
 	return h.V6, false
 }
 
-// packets returns the client's first packet, for each interface and address at which it may arrive.
+// packets returns the client's first packet, for each interface and address at which it may arrive. If the visit names no
+// address, a rule against one of an interface's addresses can therefore apply to a client that uses another.
 func (h *Host) packets(v Visit, four bool) (all []packet) {
 	for _, name := range h.interfacesTo(v.From) {
 		addresses := h.addressesOf(name, four)

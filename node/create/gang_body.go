@@ -149,6 +149,7 @@ func (y Layout) Write(body []byte) ([]byte, error) {
 	}
 	set("JAX_COORDINATOR_ADDRESS", values["MASTER_ADDR"]+":"+values["MASTER_PORT"])
 	set("RAY_ADDRESS", values["MASTER_ADDR"]+":"+values["MASTER_PORT"])
+	// A Trainer's own num_nodes wins over its variable, and LightningCLI always passes one. For Fabric, the variable wins.
 	set("PL_TRAINER_NUM_NODES", values["NNODES"]) // Lightning's Trainer and Fabric assume one host
 	set("LT_NUM_NODES", values["NNODES"])
 	switch {

@@ -115,6 +115,7 @@ type memoryLimits struct{ Memory, MemorySwap, MemoryReservation, ShmSize int64 }
 // resize writes the fields into a HostConfig as they must be with another limit.
 func (had memoryLimits) resize(h host.Object, memory int64) {
 	h.Set("Memory", memory)
+	// The usual size of /dev/shm follows the memory. Any other size is the user's choice, and stays.
 	if engine.IsUsualSharedMemory(had.ShmSize, had.Memory) {
 		h.Set("ShmSize", engine.SizeSharedMemory(memory))
 	}

@@ -80,6 +80,8 @@ func (n *Creator) writeShare(body []byte, p *ledger.Placement, enforced bool) ([
 			}
 		}
 		written = append(written, fmt.Sprintf("%s=%d", variableShareSize, share>>20), variableShareFraction+"="+poolFraction(p.Grant.Share))
+		// An engine cannot change a container's variables. So one that was made with an enforced share lacks these until it is
+		// recreated, even if its share is only watched by then.
 		if !enforced {
 			written = append(written, frameworkVariables(p.Grant.Share, slices.Concat(env, image.Env))...)
 		}

@@ -54,6 +54,7 @@ func (n *Creator) CheckSupply(p *ledger.Placement, has engine.Details) (again bo
 		return false, host.Busy("container %s cannot get its GPUs on host %s: %s", p.Name, n.Cfg.Name, refusal)
 	}
 	again = again || !has.Running && hasOutdatedFraction(has, p.Grant.Share)
+	// Only an alias has a limit. So a container without one is recreated at its next start once shares of its GPU are enforced.
 	mayGetAlias := has.Alias == "" && !has.Running && !n.Cfg.Engine.GivesVisibleGPUs(has.Runtime)
 	return again || mayGetAlias && n.isLimitable(p), nil
 }

@@ -63,7 +63,9 @@ func (n *Inventory) listLimitable(ctx context.Context, driver cdi.Driver) ([]str
 	return n.Cfg.Engine.ListLimitable(ctx, uuids, driver)
 }
 
-// tryLimits returns on which GPUs a container starts with a limit. Unless there is a doubt, GPUs are tried only once.
+// tryLimits returns on which GPUs a container starts with a limit. Unless there is a doubt, GPUs are tried only once. So if a
+// driver begins to refuse limits while nothing else changes, one start fails. That raises the doubt, and shares of the GPU are
+// only watched from then on.
 func (n *Inventory) tryLimits(before limits, doubted bool) (limits, error) {
 	n.gpus.mu.Lock()
 	now := limits{tried: n.gpus.spec.limitable, since: before.since}

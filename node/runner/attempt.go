@@ -60,7 +60,8 @@ func (n *Runners) hasRunOnPlace(ctx context.Context, p *ledger.Placement) bool {
 }
 
 // prepareLayer reports whether the writable layer of a container can be passed on. It first records that there are files: the
-// new container will look unused until its start.
+// new container will look unused until its start. If the layer cannot be passed on, each attempt commits it. That takes time,
+// and files that the member deletes later still take up space in that image.
 func (n *Runners) prepareLayer(p *ledger.Placement) (passes bool, err error) {
 	if !p.Written {
 		_, err = n.Record(ledger.Command{Confirm: &ledger.Confirm{Placement: p.ID, Node: n.Cfg.ID, Container: p.Container, Written: true}})

@@ -113,7 +113,8 @@ func (n *Runners) stepOnce(key string) {
 	}
 }
 
-// hasNeighbour reports whether the engine shows another running container with a share of the placement's GPU.
+// hasNeighbour reports whether the engine shows another running container with a share of the placement's GPU. A paused one
+// counts, because it keeps its memory. A container of plain docker does not, because it has no share.
 func (n *Runners) hasNeighbour(ctx context.Context, p *ledger.Placement) bool {
 	others := slices.DeleteFunc(n.listShares(), func(other *ledger.Placement) bool {
 		return other.ID == p.ID || !other.IsMade() || !overlap(other.Place().GPUs, p.Place().GPUs)

@@ -7,7 +7,9 @@ import (
 	"ddocker/machine/engine"
 )
 
-// expiresAt returns when a member that runs reaches its time limit, or zero if it has none or is being stopped.
+// expiresAt returns when a member that runs reaches its time limit, or zero if it has none or is being stopped. A member that
+// reaches its limit during the stop for a move, or with its gang for a preemption, therefore starts once more, and is stopped
+// at once.
 func (l *Look) expiresAt() time.Time {
 	p := l.Placement
 	if p.TimeLimit() == 0 || !l.runs() || l.isEnding() {

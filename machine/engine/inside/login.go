@@ -110,7 +110,9 @@ var keepPath string
 const keepPathName = "00-ddocker-path.sh"
 
 // KeepPath reports whether a login shell that has the variable DDOCKER_PATH keeps that as its PATH. If /etc/profile
-// replaces PATH, it adds a script to /etc/profile.d: nothing else reaches the login shells that tmux and editors start.
+// replaces PATH, it adds a script to /etc/profile.d: nothing else reaches the login shells that tmux and editors start. The
+// script is one of the container's own files, so a diff shows it and a commit keeps it. It cannot be added to a read-only
+// container, whose sessions then get no login shell.
 func (c *Container) KeepPath() bool {
 	return c.once("0", func(t *thread) error {
 		switch profile := t.text("/etc/profile"); {
@@ -126,7 +128,7 @@ func (c *Container) KeepPath() bool {
 }
 
 // addOwnFile writes a file as a whole or not at all. It fails in a mounted directory, which is not the
-// container's own.
+// container's own. It also fails before Linux 5.6, which lacks openat2.
 func addOwnFile(dir, name, text string) error {
 	at, err := unix.Openat2(unix.AT_FDCWD, dir, &unix.OpenHow{Flags: unix.O_PATH | unix.O_DIRECTORY | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_XDEV})
 	if err != nil {

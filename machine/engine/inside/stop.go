@@ -90,7 +90,9 @@ func sendAll(programs []*Container, signal unix.Signal) {
 // Wait returns when all have ended, and their launchers too, or ctx ends. In that case it closes them.
 //
 // Many programs exit with an error when they have saved, or have nothing to save. From then on, launchers are paused
-// until the last program has ended, or they would kill the others.
+// until the last program has ended, or they would kill the others. A launcher may notice the error before the pause, and then
+// signals its workers a second time. The pause reaches only this container: with torchrun's rendezvous c10d, an error of all
+// workers of rank 0 leaves the other members 30 seconds.
 func (u *Unreached) Wait(ctx context.Context) {
 	var pausing sync.Mutex // no pause follows the end of ctx
 	resume := func() {
