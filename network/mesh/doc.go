@@ -3,5 +3,5 @@
 // no engine.
 //
 // The kernel holds all state: [Mesh.Apply] compares it with the plan, so a new agent takes over
-// from an old one and from a crash in the same way. docs/dev/mesh.md describes the devices.
+// from an old one and from a crash in the same way. docs/dev/cluster.md describes the devices.
 package mesh

@@ -47,7 +47,7 @@ func TestContainersReachTheirOwnNetworkOnEveryHost(t *testing.T) {
 				b1.reach("172.31.0.2", 1, b2)
 				a1.reach("172.31.0.2", 1, a2)
 				if plain && pattern == lan6 {
-					// The limit in docs/dev/mesh.md: fragments of IPv4 fit only once the sender knows the path's MTU.
+					// The limit in docs/dev/cluster.md: fragments of IPv4 fit only once the sender knows the path's MTU.
 					a3.stream("172.31.0.2")
 					a2.stream("172.31.0.3")
 				}
