@@ -52,7 +52,7 @@ TIMED   := ^TestTimedScripts$$
 # End-to-end tests with large layers. Only test-lab and test-lab-race run them, because CI has no time for them.
 LARGE   := ^TestACommitEqualsTheEngines$$|^TestADeadAgentLeavesNothingOfALargeCommitOrCopy$$|^TestALayerWithGzipTravelsAsItIs$$
 # The main job: what a cluster's users do all day.
-MAIN    := ^TestTutorial$$|^TestScripts$$/^(manual|day|seed|docker|images|users|leader)$$
+MAIN    := ^TestScripts$$/^(manual|day|seed|docker|images|users|leader)$$
 # Packages that need root for every test.
 LABS    := ddocker/test/e2e ddocker/test/docker ddocker/test/lab
 # Packages that start no goroutine, so that the race detector has nothing to find.

@@ -195,11 +195,8 @@ func TestPagesForUsersBeginWithAnExample(t *testing.T) {
 }
 
 func TestEveryGuideShowsOutputThatATestCompares(t *testing.T) {
-	// These have machines of their own. Every other page needs a script for test/manual.
-	players := map[string]string{
-		"docs/admin/tutorial.md": "test/e2e/tutorial_test.go",
-		"docs/use/first-day.md":  "test/firstday/firstday_test.go",
-	}
+	// This one has machines of its own. Every other page needs a script for test/manual.
+	players := map[string]string{"docs/use/first-day.md": "test/firstday/firstday_test.go"}
 
 	r := open(t)
 	for name := range readManual(t) {
@@ -219,6 +216,23 @@ func TestEveryGuideShowsOutputThatATestCompares(t *testing.T) {
 		script := "test/manual/testdata/" + strings.TrimSuffix(strings.TrimPrefix(name, "docs/"), ".md") + ".sh"
 		if player := cmp.Or(players[name], script); !r.exists(player) {
 			t.Errorf(`no test types %s: write %s, as "go doc ./test/manual" describes`, name, player)
+		}
+	}
+}
+
+// So there is one way to start, and the tests that type the quick start type the README too.
+func TestTheREADMEShowsOnlyWhatTheQuickStartDoes(t *testing.T) {
+	r := open(t)
+	var typed []string
+	for _, b := range r.pages["docs/admin/tutorial.md"].blocks {
+		typed = slices.AppendSeq(typed, strings.Lines(b.text))
+	}
+
+	for _, b := range r.pages["README.md"].blocks {
+		for line := range strings.Lines(b.text) {
+			if !slices.Contains(typed, line) {
+				t.Errorf("the quick start lacks the README's line %q", line)
+			}
 		}
 	}
 }

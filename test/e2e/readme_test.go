@@ -40,8 +40,8 @@ const asDockerUser = `sudo HOME=/run/home setpriv --reuid nobody --regid nogroup
 // asAlice runs a command in a new login of the colleague, which has her account's present groups.
 const asAlice = `sudo HOME=/nonexistent setpriv --reuid alice --regid alice --init-groups `
 
-// TestREADME clones the last commit, and types the sh blocks of its README. No command gets a second try. The test has a
-// lab of its own, because it installs the program on the hosts.
+// TestREADME clones the last commit, and types the sh blocks of its quick start, which begin with those of the README. No
+// command gets a second try. The test has a lab of its own, because it installs the program on the hosts.
 func TestREADME(t *testing.T) {
 	root, err := lab.Root()
 	if err != nil {
@@ -51,13 +51,14 @@ func TestREADME(t *testing.T) {
 	if out, err := exec.Command("git", "clone", "--depth=1", "file://"+root, clone).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	page, err := os.ReadFile(filepath.Join(clone, "README.md"))
-	lines := strings.Split(strings.TrimSpace(strings.Join(manual.Fenced(string(page), "sh"), "")), "\n")
-	if len(lines) != 9 {
-		t.Fatalf("the README has the commands %q (%v)", lines, err)
+	page, err := os.ReadFile(filepath.Join(clone, "docs/admin/tutorial.md"))
+	commands := regexp.MustCompile(` +#.*`).ReplaceAllString(strings.Join(manual.Fenced(string(page), "sh"), ""), "")
+	lines := strings.Split(strings.TrimSpace(commands), "\n")
+	if len(lines) != 6 {
+		t.Fatalf("the quick start has the commands %q (%v)", lines, err)
 	}
-	install, found, run, token, join, nodes := lines[0], lines[1], lines[2], lines[3], lines[4], lines[5]
-	admit, runAsUser, limit := lines[6], lines[7], lines[8]
+	install, found, run, token, join, admit := lines[0], lines[1], lines[2], lines[3], lines[4], lines[5]
+	runAsUser := strings.TrimPrefix(run, "sudo ")
 
 	l := lab.StartForTest(t, 2)
 	if err := os.WriteFile(filepath.Join(clone, "../hosts"), []byte(l.Host(1).Address(t)+" gpu1\n"), 0o644); err != nil {
@@ -80,14 +81,11 @@ func TestREADME(t *testing.T) {
 	second.want("cat /run/lab/host/agent.log", "without root, this host has no moves")
 
 	second.startAgent(strings.Replace(join, "TOKEN", first.want(token, `^ddt1-\S+`), 1), "/run/ddocker")
-	second.want(nodes, `^h1 .*/1 TITAN Xp *\nh2 .* 1/1 TITAN Xp`)
+	second.want("sudo ddocker nodes", `^h1 .*/1 TITAN Xp *\nh2 .* 1/1 TITAN Xp`)
 
 	first.want("! "+asAlice+runAsUser, "sudo usermod -aG ddocker")
 	first.want(admit, "")
 	first.want(asAlice+runAsUser, "^/dev/nvidia0$")
-
-	first.want(limit, "limits")
-	first.want(asAlice+"ddocker whoami --format '{{.GPUQuota}}'", "^2$")
 }
 
 // hostShell is a shell inside a host, in the directory of a clone.

@@ -1,5 +1,5 @@
 // Package manual types the console blocks of the manual into a terminal, and compares what appears with the page.
-// The tests of the tutorial (test/e2e) and of the first day (test/firstday) use it on machines of their own.
+// The test of the first day (test/firstday) uses it on machines of its own.
 // TestPages plays all other pages. It needs root, the tag manual and a current bin/ddocker:
 //
 //	make test-manual
@@ -16,7 +16,8 @@
 //   - A command must succeed, unless the page's script says that it fails.
 //   - A command that only looks is repeated until the cluster has got as far as the page. See [looking].
 //   - A question that ends with "[y/N]", "[Y/n]" or "(default: …):" gets the answer that the page shows, or else y.
-//   - If the output ends with a line ^C, those keys are pressed after as many lines as the page has before it.
+//   - If the output ends with a line ^C, those keys are pressed after as many lines as the page has before it. A web
+//     address among those lines must answer.
 //
 // # Scripts
 //

@@ -86,6 +86,8 @@ func inspectLogs(t *testing.T, l *lab.Lab) {
 	}
 }
 
+var localAddress = regexp.MustCompile(`http://127\.0\.0\.1:\S+`)
+
 // play runs a page's script, and types what the script asks for.
 func play(t *testing.T, l *lab.Lab, page *Page, script string) {
 	site := func(command string, args ...string) *exec.Cmd {
@@ -96,6 +98,14 @@ func play(t *testing.T, l *lab.Lab, page *Page, script string) {
 	r := Reader{Page: page, Width: 120, Update: *update, Shell: func(s *Step) *exec.Cmd {
 		return site(`become "$@"`, s.User+"@"+s.Machine, s.Command)
 	}}
+	r.Look = func(s *Step, screen string) {
+		for _, address := range localAddress.FindAllString(screen, -1) {
+			open := site(`become "$@"`, s.User+"@"+s.Machine, "curl -fsS '"+address+"'")
+			if out, err := open.CombinedOutput(); err != nil {
+				t.Errorf("%s: %s does not answer: %v\n%s", s.Command, address, err, out)
+			}
+		}
+	}
 
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
 	if err != nil {
