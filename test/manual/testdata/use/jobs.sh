@@ -12,6 +12,7 @@ echo "{\"loss\": 0.$loss$((6 - $4)), \"acc\": 0.9$((acc + $4))}"
 END
 put alice@gpu1 prepare.py <<<'gate; mkdir out; echo tokens >out/tokens'
 put alice@gpu1 fit.py <<<'mkdir out; cp /data/tokens out/model.pt'
+printf '%s\n' model,lr resnet,1e-3 vit,3e-4 | put alice@gpu1 ../runs.csv
 
 # A member's memory is measured only every few seconds.
 await_peak() { await alice@gpu1 "ddocker jobs $1 --format '{{.PeakMemory}}' | grep -c iB" '^2$'; }
@@ -20,8 +21,13 @@ upto 'ddocker jobs lr'
 await_peak lr
 upto 'ddocker jobs wait lr'
 release
-upto 'ddocker jobs diff'
+upto "ddocker jobs --sort loss 'trial"
 as alice@gpu1 'ddocker jobs wait trial'
+upto 'ddocker submit --like'
+hold
+upto 'cat ../runs.csv'
+release
+as alice@gpu1 'ddocker jobs wait more'
 upto 'ddocker submit --name big'
 hold
 upto 'ddocker jobs wait big'
@@ -35,3 +41,4 @@ hold
 upto 'ddocker logs report'
 release
 as alice@gpu1 'ddocker jobs wait report'
+fails 'ddocker logs lr-2'
