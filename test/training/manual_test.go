@@ -40,8 +40,8 @@ func typeManual(t *testing.T, alice *lab.Laptop, tools, code string) {
 	}
 
 	const (
-		torchrun, accelerate, mpi = "# Multi-node training", "**accelerate", "## MPI"
-		plain                     = "**JAX" // python train.py
+		torchrun, accelerate, mpi = "### torchrun", "### accelerate", "### MPI"
+		plain                     = "### JAX" // python train.py
 		list                      = "ddocker jobs --format '{{.Name}}'"
 		two, four                 = `(?s)(sum 3\b.*){2}`, `(?s)(sum 10\b.*){4}`
 	)
@@ -58,9 +58,9 @@ func typeManual(t *testing.T, alice *lab.Laptop, tools, code string) {
 		{name: "Lightning with torchrun", after: torchrun, image: "launchers:1", script: "with_lightning.py", gpus: 1, want: two},
 		{name: "Lightning without a launcher", after: plain, image: "launchers:1", script: "with_lightning.py", gpus: 2, want: four},
 		{name: "JAX", after: plain, image: "launchers:1", script: "with_jax.py", gpus: 2, want: two},
-		{name: "Ray", after: "**Ray", image: "launchers:1", script: "with_ray.py", gpus: 2, want: `sum 10 on 2 hosts`},
-		{name: "Ray with a failing driver", after: "**Ray", image: "launchers:1", script: "fails.py", gpus: 1, fails: true, want: `-0 failed first, on h\d: exit code 7`},
-		{name: "DeepSpeed", after: "**DeepSpeed", image: "torch:1", script: "allreduce.py", gpus: 2,
+		{name: "Ray", after: "### Ray", image: "launchers:1", script: "with_ray.py", gpus: 2, want: `sum 10 on 2 hosts`},
+		{name: "Ray with a failing driver", after: "### Ray", image: "launchers:1", script: "fails.py", gpus: 1, fails: true, want: `-0 failed first, on h\d: exit code 7`},
+		{name: "DeepSpeed", after: "### DeepSpeed", image: "torch:1", script: "allreduce.py", gpus: 2,
 			want: `--node_rank 1 --master_addr (\S+)-0 --master_port 29500 train.py with \S+-0 slots=2 \S+-1 slots=2`},
 		{name: "Open MPI 4", after: mpi, image: "mpi4:1", script: "with_mpi.py", gpus: 2, want: four},
 		{name: "Open MPI 5", after: mpi, image: "mpi5:1", script: "with_mpi.py", gpus: 2, want: four},
