@@ -74,7 +74,7 @@ func TestOldReleasesLeaveAPreemptionHalfDone(t *testing.T) {
 	c.awaitOutput(h1, "docker exec spare cat /notes", "^started signalled started$")
 }
 
-// The hosts are upgraded as docs/admin/upgrades.md says: one at a time, each after the one before is alive.
+// The hosts are upgraded as docs/admin/install.md says: one at a time, each after the one before is alive.
 func TestTheLastReleaseIsUpgradedByHandUnderWork(t *testing.T) {
 	c := found(t, release{lastRelease, lastLevel}, 3)
 	h1, h2, h3 := c.Host(1), c.Host(2), c.Host(3)
