@@ -26,7 +26,7 @@ type Limit struct {
 	things, consequence, cure string
 }
 
-// MeasureLimits returns the limits of the whole cluster. The manual lists the same in docs/reference/limits.md.
+// MeasureLimits returns the limits of the whole cluster. The manual lists the same in docs/admin/lab-settings.md.
 func MeasureLimits(l *ledger.Ledger, self string, now time.Time) []Limit {
 	containers := ledger.Fill{Max: protocol.MaxListSize / listRowSize}
 	for _, node := range l.NodeIDs() {

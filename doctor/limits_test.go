@@ -83,7 +83,7 @@ func TestALimitIsAnnouncedAtFourFifths(t *testing.T) {
 }
 
 func TestTheManualListsEachLimit(t *testing.T) {
-	page, err := os.ReadFile("../docs/reference/limits.md")
+	page, err := os.ReadFile("../docs/admin/lab-settings.md")
 	if err != nil {
 		t.Fatal(err)
 	}

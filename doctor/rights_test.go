@@ -61,7 +61,7 @@ func TestAPathIsJudgedByTheDataDirectoriesOfEachHost(t *testing.T) {
 }
 
 func TestTheTemplateAndTheManualGiveUsersNothingOfTheHosts(t *testing.T) {
-	for _, file := range []string{"../info_template.json", "../docs/reference/settings.md", "../docs/admin/users.md", "../docs/admin/tutorial.md"} {
+	for _, file := range []string{"../info_template.json", "../docs/admin/install.md", "../docs/admin/users.md", "../docs/admin/tutorial.md"} {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

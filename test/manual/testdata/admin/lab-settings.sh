@@ -7,7 +7,8 @@ grep -v '"limits"' "$site/homeless.json" | settings
 cluster
 image ubuntu:24.04
 put root@gpu1 info.json <"$site/homeless.json"
+as root@gpu1 'ddocker user add carol -o carol.tar'
 
-upto 'ddocker whoami'
+upto 'ddocker run'
 put root@gpu1 info.json <"$site/info.json"
 as root@gpu1 'ddocker config apply --yes info.json'
