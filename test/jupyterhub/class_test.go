@@ -98,7 +98,7 @@ func prepareClass(t *testing.T) *class {
 	for name, text := range map[string]string{
 		"compose.yaml": c.blocks["yaml"][0], "Dockerfile": c.blocks["dockerfile"][0], "jupyterhub_config.py": c.blocks["python"][0] + string(changes),
 		"compose.override.yaml": `services: {hub: {volumes: ["` + mount + `"]}}`,
-		"info.json":             `{"buffer": {"cpu": 0, "mem": 0}, "stopped": "rest", "additional_options": ["-v ` + mount + `"], ` + c.blocks["json"][0][1:],
+		"info.json":             `{"buffer": {"cpu": 0, "mem": 0}, "stopped": "rest", "additional_options": ["-v ` + mount + `"]}`,
 	} {
 		check(t, os.WriteFile(filepath.Join(c.dir, name), []byte(text), 0o600))
 	}
@@ -112,6 +112,12 @@ func prepareClass(t *testing.T) *class {
 		openssl req -x509 -newkey rsa:2048 -nodes -keyout key.pem -out cert.pem -subj /CN=hub -addext subjectAltName=DNS:`+hubName+` 2>/dev/null
 		cp `+here+`/testdata/Dockerfile $TOOLS/../libc.tar base; cp -r `+cmp.Or(os.Getenv("HUB_PYTHON"), here+"/testdata/python")+` base/python
 		ddocker build -q --build-arg TOOLS -t jupyterhub/jupyterhub:5 -t notebook base`, "")
+
+	// The page's first transcript sets the students' limits.
+	for _, typed := range regexp.MustCompile(`(?m)^root@gpu1# (.+)`).FindAllStringSubmatch(c.blocks["console"][0], -1) {
+		c.want(t, typed[1], "")
+	}
+
 	certificate, err := os.ReadFile(filepath.Join(c.dir, "cert.pem"))
 	check(t, err)
 	c.trusted.AppendCertsFromPEM(certificate)

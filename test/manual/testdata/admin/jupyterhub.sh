@@ -3,5 +3,4 @@
 cluster 1
 notebook
 as root@gpu1 'ddocker tag notebook class-notebook'
-as root@gpu1 "set -e; $(grep '^    ddocker user limit' ../../docs/admin/jupyterhub.md)"
 fails 'ddocker run -d --rm --name second'
