@@ -32,6 +32,8 @@ var varying = []class{
 	{regexp.MustCompile(`\b\d+/\d+ +[\d.]+/\d+ GiB\b`), "<cores and memory>"},
 	{regexp.MustCompile(`(^|[^-\w.])[\d.]+[kMGT]?B\b`), "$1<size>"},
 	{regexp.MustCompile(`\b[\d.]+[KM]iB\b`), "<memory>"},
+	// A submit waits only briefly for the engine.
+	{regexp.MustCompile(`(?m)^(Job \S+ is) (starting|running)\.$`), "$1 <started>"},
 	// A command names this state only if it lasts until the command next asks.
 	{regexp.MustCompile(`(?m)^\S+: output \S+ is being collected\n`), ""},
 }
