@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	dockercommand "github.com/docker/cli/cli/command"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -58,19 +57,4 @@ func groupRunFlags(c *cobra.Command, all bool) (sections []flagSection) {
 		sections = append(sections, flagSection{"Other Docker options", rest}, flagSection{"Global options", syntax.ShownFlags(c.InheritedFlags())})
 	}
 	return sections
-}
-
-// listClusterFlags returns the flags of such a command that mean more than in docker: the resources, and those that docker's run lacks.
-func listClusterFlags(c *cobra.Command) []*pflag.Flag {
-	docker := dockerCommands(new(dockercommand.DockerCli))["run"].Flags()
-	var resources, own []*pflag.Flag
-	for _, f := range syntax.ShownFlags(c.LocalFlags()) {
-		switch {
-		case f.Name == "gpus", f.Name == "cpus", f.Name == "memory":
-			resources = append(resources, f)
-		case docker.Lookup(f.Name) == nil:
-			own = append(own, f)
-		}
-	}
-	return append(resources, own...)
 }
