@@ -19,58 +19,110 @@ import (
 	"ddocker/api/fleet"
 )
 
-const routesIntroduction = `# Routes
-
-Besides Docker's API, every agent serves these routes. The command ` + "`ddocker`" + ` needs nothing else, so your own client can do all that it
-does. On a host, ask the agent's socket:
-
-    curl --unix-socket /run/ddocker/ddocker.sock http://localhost/ddocker/nodes
-
-The caller is the account that has connected. Answers are JSON unless a row says otherwise, and each type links to an example with
-all its fields. A refusal has Docker's form, ` + "`{\"message\": …}`" + `. Routes and fields are only added, so ignore those that you do not know.
-[The API](../dev/api.md) explains rights, plans and parameters, and ` + "`go doc -all ddocker/protocol`" + ` each field.
-
-In a path, ` + "`{}`" + ` stands for a name or an ID. Administrators may use every route. For users, a route may still leave out or refuse
-what belongs to others. For a method with \*, ` + "`/ddocker/plan`" + ` tells beforehand what it would remove or give away.
-
-This page is generated: ` + "`" + updateRoutes + "`" + `.
-
-| path | methods, and for whom | notes |
-|---|---|---|
-`
-
 const updateRoutes = "go test ./api -run TestRouteReference -update"
 
 func TestRouteReferenceIsUpToDate(t *testing.T) {
-	const page = "../docs/reference/routes.md"
-	want := describeRoutes(apitest.Idle(t).Table, readProtocol(t))
-	if *update {
-		if err := os.WriteFile(page, []byte(want), 0o644); err != nil {
-			t.Fatal(err)
-		}
+	const (
+		page   = "../docs/reference/routes.md"
+		marker = "<!-- The rest of this page is generated: " + updateRoutes + " -->\n"
+	)
+	text, err := os.ReadFile(page)
+	if err != nil {
+		t.Fatal(err)
+	}
+	written, got, found := strings.Cut(string(text), marker)
+	if !found {
+		t.Fatalf("%s lacks the line %s", page, marker)
 	}
 
-	if got, err := os.ReadFile(page); string(got) != want {
-		t.Errorf("%s is out of date (%v): run %s", page, err, updateRoutes)
+	switch want := describeRoutes(apitest.Idle(t).Table, readProtocol(t)); {
+	case *update:
+		if err := os.WriteFile(page, []byte(written+marker+want), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	case got != want:
+		t.Errorf("%s is out of date: run %s", page, updateRoutes)
 	}
+}
+
+// routeSection is a heading of the page, and the paths that belong under it.
+type routeSection struct {
+	title string
+	paths *regexp.Regexp
+}
+
+// routeSections are in the order of the page. A path belongs to the first that matches.
+var routeSections = []routeSection{
+	{"Plans and prunes", regexp.MustCompile(`^plan$|/prune$`)},
+	{"Backups", regexp.MustCompile(`backup|restore|/revive$|/failover$`)},
+	{"Datasets", regexp.MustCompile(`dataset|/data$`)},
+	{"Containers and volumes", regexp.MustCompile(`^(containers|exec|volumes)/`)},
+	{"Images and code", regexp.MustCompile(`^(images|code|environment)\b`)},
+	{"Jobs and the queue", regexp.MustCompile(`^(jobs|queue|keep|why)\b`)},
+	{"Users", regexp.MustCompile(`^(account|audit|chown|keys|login|notices|usage|users)\b`)},
+	{"The cluster", regexp.MustCompile(``)},
 }
 
 func describeRoutes(table []fleet.Route, declared declarations) string {
 	byPath := map[string][]fleet.Route{}
 	for _, row := range table {
-		if strings.HasPrefix(row.Path, "/ddocker/") {
+		if strings.HasPrefix(row.Path, routePrefix) {
 			byPath[row.Path] = append(byPath[row.Path], row)
 		}
 	}
 
-	page := routesIntroduction
-	for _, path := range slices.Sorted(maps.Keys(byPath)) {
-		page += fmt.Sprintf("| `%s` | %s | %s |\n", path, describeMethods(byPath[path]), declared.describe(path))
+	var page strings.Builder
+	for _, section := range routeSections {
+		// Paths with one note share an entry, so that the note stands only once.
+		var entries []*routeEntry
+		for _, path := range slices.Sorted(maps.Keys(byPath)) {
+			short := strings.TrimPrefix(path, routePrefix)
+			if !section.paths.MatchString(short) {
+				continue
+			}
+
+			note := declared.describe(path)
+			at := slices.IndexFunc(entries, func(e *routeEntry) bool { return e.note == note && isSentence(note) })
+			if at < 0 {
+				at = len(entries)
+				entries = append(entries, &routeEntry{note: note})
+			}
+			entries[at].routes = append(entries[at].routes, fmt.Sprintf("`%s` (%s)", short, describeMethods(byPath[path])))
+			delete(byPath, path)
+		}
+
+		fmt.Fprintf(&page, "\n### %s\n\n", section.title)
+		for _, e := range entries {
+			fmt.Fprintf(&page, "- %s\n", e)
+		}
 	}
-	return page
+	return page.String()
 }
 
-// describeMethods returns a text such as "GET: all users; POST, DELETE: administrators".
+// routePrefix begins every path of the page, which therefore leaves it out.
+const routePrefix = "/ddocker/"
+
+// routeEntry is an item of the page's lists.
+type routeEntry struct {
+	routes []string
+	note   string
+}
+
+func (e *routeEntry) String() string {
+	routes := strings.Join(e.routes, ", ")
+	switch {
+	case e.note == "":
+		return routes
+	case isSentence(e.note):
+		return routes + ".\n  " + e.note
+	}
+	return routes + ": " + e.note
+}
+
+// isSentence tells a doc comment from the few words at the end of a line.
+func isSentence(note string) bool { return strings.HasSuffix(note, ".") }
+
+// describeMethods returns a text such as "GET: users; POST, DELETE: admins".
 func describeMethods(rows []fleet.Route) string {
 	var callers []string
 	methods := map[string][]string{}
@@ -94,15 +146,15 @@ func describeMethods(rows []fleet.Route) string {
 func describeRight(may fleet.Right) string {
 	switch {
 	case may == fleet.Open, may == fleet.Lists:
-		return "all users"
+		return "users"
 	case may == fleet.Admins:
-		return "administrators"
+		return "admins"
 	case may&fleet.HowFar == fleet.Sees:
-		return "users who see it"
+		return "viewers"
 	case may&fleet.HowFar == fleet.Owns:
-		return "its owner"
+		return "owner"
 	case may&fleet.HowFar == fleet.Reads:
-		return "its owner, or all users if it is shared"
+		return "readers"
 	}
 	panic(fmt.Sprint("the reference has no words for the right ", may))
 }
@@ -135,6 +187,9 @@ func readProtocol(t *testing.T) declarations {
 	return d
 }
 
+// namesAnotherPath matches a comment that describes several paths, so that "It" would not say which.
+var namesAnotherPath = regexp.MustCompile(`\band\sPath[A-Z]`)
+
 func (d declarations) add(group *ast.GenDecl) {
 	// The comment of a long list says nothing about a single constant.
 	const longList = 10
@@ -165,7 +220,7 @@ func (d declarations) add(group *ast.GenDecl) {
 		}
 		previous = comment
 
-		if rest, isSubject := strings.CutPrefix(comment, name+" "); isSubject && !strings.HasPrefix(rest, "and ") {
+		if rest, isSubject := strings.CutPrefix(comment, name+" "); isSubject && !namesAnotherPath.MatchString(rest) {
 			comment = "It " + rest
 		}
 		d.values[name], d.comments[value] = value, comment
@@ -177,13 +232,13 @@ var mentioned = regexp.MustCompile(`\[[A-Z][\w.]*\]|\bPath[A-Z]\w*`)
 
 // describe returns the comment of a path in Markdown, with the values of constants and links to the examples of types.
 func (d declarations) describe(path string) string {
-	text := strings.NewReplacer("\n", " ", "|", `\|`).Replace(d.comments[path])
+	text := strings.ReplaceAll(d.comments[path], "\n", " ")
 	return mentioned.ReplaceAllStringFunc(text, func(name string) string {
 		name = strings.Trim(name, "[]")
 		example := "../protocol/testdata/" + name + ".json"
 		if _, err := os.Stat(example); err == nil {
 			return fmt.Sprintf("[%s](../%s)", name, example)
 		}
-		return "`" + cmp.Or(d.values[name], name) + "`"
+		return "`" + strings.TrimPrefix(cmp.Or(d.values[name], name), routePrefix) + "`"
 	})
 }

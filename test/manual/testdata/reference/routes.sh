@@ -1,0 +1,3 @@
+# shellcheck shell=bash
+cluster 1
+image pytorch
