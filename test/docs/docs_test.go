@@ -181,8 +181,8 @@ func readManual(t *testing.T) map[string]*page {
 }
 
 func TestPagesForUsersBeginWithAnExample(t *testing.T) {
-	// The tutorial is one long example, and the others are lists for looking up.
-	exempt := []string{"docs/admin/tutorial.md", "docs/reference/messages.md", "docs/reference/commands.md"}
+	// The tutorial is one long example.
+	exempt := []string{"docs/admin/tutorial.md"}
 	taskAndExample := regexp.MustCompile("^# .+\n\n(\\S.*\n){1,3}\n(    |```)")
 	for name, p := range readManual(t) {
 		if !slices.Contains(exempt, name) && !taskAndExample.MatchString(p.opening) {
