@@ -241,10 +241,16 @@ func TestNamesStayTextInAShell(t *testing.T) {
 }
 
 func TestTheManualHasEveryCheck(t *testing.T) {
-	page, err := os.ReadFile("../docs/admin/doctor.md")
+	page, err := os.ReadFile("../docs/admin/monitoring.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, table, _ := strings.Cut(string(page), "| subject | checks |")
+	table, _, _ = strings.Cut(table, "\n\n")
+
 	for _, name := range Names() {
-		if !strings.Contains(string(page), "\n| `"+name+"` |") {
-			t.Errorf("no row for %s (%v)", name, err)
+		if !strings.Contains(table, "`"+name+"`") {
+			t.Errorf("the table of checks lacks %s", name)
 		}
 	}
 }

@@ -9,8 +9,11 @@ as bob@gpu1 'ddocker run -d --name train --init --node gpu2 -v checkpoints:/c ub
 as bob@gpu1 'ddocker exec train dd if=/dev/zero of=/c/epoch-1.pt bs=1M count=80'
 await root@gpu1 "ddocker nodes --filter name=gpu2 --format '{{lt .DiskFreeBytes 120000000}}'" true
 
-upto 'ddocker system df'
 upto 'ddocker nodes'
 free=$(lab inside 2 df -m --output=avail "$DDOCKER_LAB/h2/data" | tail -1)
 as bob@gpu1 "ddocker exec train dd if=/dev/zero of=/c/epoch-2.pt bs=1M count=$((free - 5))"
 await root@gpu1 'ddocker nodes' 'full'
+
+upto 'ddocker dataset rm'
+as alice@gpu1 'mkdir scans; echo scan >scans/1.png; ddocker dataset create scans ./scans; ddocker dataset share scans'
+as bob@gpu1 'ddocker run --name nb --node gpu1 --data alice/scans:/scans ubuntu:24.04 true'
