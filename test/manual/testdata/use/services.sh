@@ -16,3 +16,10 @@ await alice@gpu1 'curl -s gpu1:8080' Welcome
 upto 'ddocker ps -a'
 boot gpu3
 await alice@gpu1 'ddocker ps -a' '^site-on-gpu3 .* False '
+
+# A script that only waits stands in for vLLM.
+upto 'ddocker run -d --name qwen'
+mkdir -p "$site/vllm/usr/bin"
+printf '#!/bin/sh\ntrap "exit 0" TERM\nsleep 1d &\nwait\n' | install /dev/stdin "$site/vllm/usr/bin/vllm"
+extra=$site/vllm image vllm/vllm-openai
+as alice@gpu1 'mkdir model; echo weights >model/model.safetensors; ddocker dataset create qwen3-8b model'
