@@ -5,6 +5,7 @@ package services
 import (
 	"os"
 	"regexp"
+	"strings"
 	"testing"
 
 	"ddocker/test/lab"
@@ -13,11 +14,14 @@ import (
 // The examples of the manual save a volume with restic, and restore it into a new cluster. Its owner needs a PAX header in the
 // archive. So does a file with DDOCKER_OFFSITE_SIZE=9G, which takes minutes.
 func TestAVolumeOutlivesItsCluster(t *testing.T) {
-	page, err := os.ReadFile("../../docs/admin/offsite.md")
-	examples := regexp.MustCompile(`(?m)(^    .*\n)+`).FindAllString(string(page), -1)
+	page, err := os.ReadFile("../../docs/admin/maintenance.md")
+	_, section, _ := strings.Cut(string(page), "\n## Back up volumes off the cluster\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	examples := regexp.MustCompile(`(?m)(^    .*\n)+`).FindAllString(section, -1)
 	if len(examples) != 3 {
-		t.Fatalf("the page has %d examples: %v", len(examples), err)
+		t.Fatalf("the section has %d examples: %v", len(examples), err)
 	}
+
 	once, nightly, restore := examples[0], examples[1], examples[2]
 	l, repository := lab.StartForTest(t, 2), t.TempDir()
 	logIn := func() *user {
