@@ -5,26 +5,19 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
-	"net/url"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
-	"github.com/containerd/errdefs"
-
 	"ddocker/cli/apiclient"
+	"ddocker/cli/command/job/batch"
 	"ddocker/protocol"
 )
 
 // A copy leaves no note in its directory, which must equal the version. Its files are known by their sizes and times instead.
 
-// maxCompared is how many other versions are searched for the files of a destination, the newest first.
-const maxCompared = 20
-
-// checkDestination refuses a directory in which the version that an answer has would replace files, or mix with another
-// version. It cannot recognize a version that was removed, or is older than the newest maxCompared. The files of such a version
-// stay beside the new ones, unless one has the same name.
+// checkDestination refuses a directory that has anything but files of the version that an answer has. The cluster forgets the
+// files of a version that is removed, so nobody can tell them from the user's own.
 func (o *download) checkDestination(ctx context.Context, cluster *apiclient.Connection, answer http.Header, dir *os.Root) error {
 	if entries, _ := fs.ReadDir(dir.FS(), "."); len(entries) == 0 { // the copy reports a directory that cannot be used
 		return nil
@@ -38,11 +31,10 @@ func (o *download) checkDestination(ctx context.Context, cluster *apiclient.Conn
 	}
 
 	var differing protocol.Omitted
-	isOwn := map[string]bool{}
+	isDirectory := map[string]bool{}
 	_, err := walkFiles(ctx, cluster, fileListing{ref: ref.String(), path: o.path, recursive: true}, func(f protocol.DatasetFile) {
-		if exists, isCopy := compare(dir, f); isCopy {
-			isOwn[f.Path] = true
-		} else if exists {
+		isDirectory[f.Path] = f.IsDirectory
+		if differs(dir, f) {
 			differing.Add(f.Path)
 		}
 	})
@@ -53,39 +45,44 @@ func (o *download) checkDestination(ctx context.Context, cluster *apiclient.Conn
 		return refuse("files of the same names with other sizes or times", differing)
 	}
 
-	var versions []protocol.Dataset
-	if err := cluster.Get(ctx, protocol.PathDatasets, url.Values{"name": {protocol.DatasetRef{Owner: ref.Owner, Name: ref.Name}.String()}}, &versions); err != nil {
-		return err
+	foreign, err := findForeign(dir, isDirectory)
+	if err != nil {
+		return fmt.Errorf("check the files in %s: %w", dir.Name(), err)
 	}
-	versions = slices.DeleteFunc(versions, func(d protocol.Dataset) bool { return d.Version == ref.Version || len(listLive(&d)) == 0 })
-	slices.SortFunc(versions, func(a, b protocol.Dataset) int { return b.Version - a.Version })
-
-	for _, d := range versions[:min(len(versions), maxCompared)] {
-		var found protocol.Omitted
-		other := protocol.DatasetRef{Owner: d.Owner, Name: d.Name, Version: d.Version}
-		_, err := walkFiles(ctx, cluster, fileListing{ref: other.String(), path: o.path, recursive: true}, func(f protocol.DatasetFile) {
-			if _, isCopy := compare(dir, f); isCopy && !isOwn[f.Path] {
-				found.Add(f.Path)
-			}
-		})
-		if err != nil && !errdefs.IsNotFound(err) {
-			return err
-		}
-		if found.Count > 0 {
-			return refuse("files of "+refOf(&d), found)
-		}
+	if foreign.Count > 0 {
+		return refuse("files that are not in that version", foreign)
 	}
 	return nil
 }
 
-// compare looks for a regular file of a version in a directory.
-func compare(dir *os.Root, f protocol.DatasetFile) (exists, isCopy bool) {
+// findForeign returns the entries of a directory that a version does not have, without those below them. IsDirectory has all
+// paths of the version.
+func findForeign(dir *os.Root, isDirectory map[string]bool) (foreign protocol.Omitted, err error) {
+	err = fs.WalkDir(dir.FS(), ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || name == "." {
+			return err
+		}
+
+		// A copy that was killed has left a temporary file, and can be repeated.
+		if _, isListed := isDirectory[name]; !isListed && !batch.IsTemporary(entry.Name()) {
+			foreign.Add(name)
+		}
+		if entry.IsDir() && !isDirectory[name] {
+			return fs.SkipDir
+		}
+		return nil
+	})
+	return foreign, err
+}
+
+// differs reports whether a directory has something else under the name of a version's regular file.
+func differs(dir *os.Root, f protocol.DatasetFile) bool {
 	if f.IsDirectory || f.Target != "" {
-		return false, false
+		return false
 	}
 	info, err := dir.Lstat(filepath.FromSlash(f.Path))
 	if err != nil {
-		return false, false
+		return false
 	}
 
 	// Windows rounds times to 100 ns, and other disks to as much as two seconds.
@@ -94,5 +91,5 @@ func compare(dir *os.Root, f protocol.DatasetFile) (exists, isCopy bool) {
 		margin = 2 * time.Second
 	}
 	hasTime := f.Modified.IsZero() || info.ModTime().Sub(f.Modified).Abs() < margin
-	return true, info.Mode().IsRegular() && info.Size() == f.Bytes && hasTime
+	return !info.Mode().IsRegular() || info.Size() != f.Bytes || !hasTime
 }

@@ -86,11 +86,15 @@ func TestCopyPutsFilesWhereDockerWould(t *testing.T) {
 
 func TestCopyNeitherMixesNorOverwritesVersions(t *testing.T) {
 	g, made := clitest.NewAgent(t), time.Unix(1e9, 123456789)
-	versions := map[string][]string{"fit@1": {"model"}, "fit@2": {"model", "notes"}, "fit@3": {"epoch-10"}}
-	g.Answers("GET /ddocker/datasets", http.StatusOK, `[{"name":"fit","version":1,"hosts":["n1"]},{"name":"fit","version":3,"hosts":["n1"]}]`)
+	versions := map[string][]string{
+		"fit@1": {"model"}, "fit@2": {"model", "notes"}, "fit@3": {"epoch-10"}, "fit@4": {"steps/100"}, "fit@5": {"steps/200"},
+	}
 	timeOf := func(ref string) time.Time { return made.Add(time.Duration(ref[4]) * time.Millisecond) }
 	g.HandleFunc("GET /ddocker/datasets/{ref}/files", func(w http.ResponseWriter, r *http.Request) {
 		for _, name := range versions[r.PathValue("ref")] {
+			if dir, _, isBelow := strings.Cut(name, "/"); isBelow {
+				fmt.Fprintln(w, clitest.AsJSON(protocol.DatasetFile{Path: dir, IsDirectory: true}))
+			}
 			fmt.Fprintln(w, clitest.AsJSON(protocol.DatasetFile{Path: name, Bytes: 5, Modified: timeOf(r.PathValue("ref"))}))
 		}
 	})
@@ -109,16 +113,28 @@ func TestCopyNeitherMixesNorOverwritesVersions(t *testing.T) {
 		require.NoError(t, out.Close())
 	})
 
+	// The cluster forgets a version that is pruned.
 	t.Chdir(t.TempDir())
-	require.NoError(t, os.WriteFile("unrelated", nil, 0o666))
+	g.Types(t, "dataset cp fit@4 .").Wants(t, 0, "")
+	delete(versions, "fit@4")
+	g.Types(t, "dataset cp fit@5 .").Wants(t, 1, "", "nothing was copied", `not in that version ("steps/100")`)
+	g.Types(t, "dataset cp fit@3 .").Wants(t, 1, "", "nothing was copied", `not in that version ("steps")`)
+
+	// A copy that was killed can be repeated.
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.WriteFile(".ddocker-fetch-0a1b2c3d", nil, 0o666))
+	g.Types(t, "dataset cp fit@5 .").Wants(t, 0, "")
+	g.Types(t, "dataset cp fit@5 .").Wants(t, 0, "")
+
+	t.Chdir(t.TempDir())
 	g.Types(t, "dataset cp fit@1 .").Wants(t, 0, "")
 	g.Types(t, "dataset cp fit@1 .").Wants(t, 0, "")
 	g.Types(t, "dataset cp fit@2 .").Wants(t, 1, "", "nothing was copied", `other sizes or times ("model")`)
-	g.Types(t, "dataset cp fit@3 .").Wants(t, 1, "", "nothing was copied", `files of fit@1 ("model")`)
+	g.Types(t, "dataset cp fit@3 .").Wants(t, 1, "", "nothing was copied", `not in that version ("model")`)
 	g.Types(t, "dataset cp fit@2:model .").Wants(t, 0, "", `as "model~1"`)
 
 	names, _ := filepath.Glob("*")
-	if first, _ := os.ReadFile("model~1"); string(first) != "fit@1" || strings.Join(names, " ") != "model model~1 unrelated" {
+	if first, _ := os.ReadFile("model~1"); string(first) != "fit@1" || strings.Join(names, " ") != "model model~1" {
 		t.Errorf("there is %s, and the first model is %q", names, first)
 	}
 }

@@ -103,8 +103,13 @@ func renameOver(dir *os.Root, from, to string) error {
 // temporaryFor returns a name beside another one. It differs for each, because members are fetched side by side.
 func temporaryFor(name string) string {
 	sum := sha256.Sum256([]byte(name))
-	return filepath.Join(filepath.Dir(name), ".ddocker-fetch-"+hex.EncodeToString(sum[:4]))
+	return filepath.Join(filepath.Dir(name), temporaryPrefix+hex.EncodeToString(sum[:4]))
 }
+
+const temporaryPrefix = ".ddocker-fetch-"
+
+// IsTemporary reports whether a name in a directory is one under which [Unpack] writes a file until it is whole.
+func IsTemporary(name string) bool { return strings.HasPrefix(name, temporaryPrefix) }
 
 // overLeftover makes something under a temporary name. It tries again if that is taken.
 func overLeftover(dir *os.Root, temporary string, create func() error) error {
