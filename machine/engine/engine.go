@@ -41,7 +41,9 @@ type Config struct {
 	// CPUTime replaces the control groups in [Engine.CPUTime], for an engine that is simulated. It may be nil.
 	CPUTime func(container string) (time.Duration, error)
 	// Freeze replaces the control groups in [Engine.Pause], likewise.
-	Freeze    func(ctx context.Context, ids []string) (thaw func() error, err error)
+	Freeze func(ctx context.Context, ids []string) (thaw func() error, err error)
+	// Resume replaces the signals of [Engine.AbandonStop], likewise.
+	Resume    func(container string)
 	Witnessed Testimony // for [Engine.ReadEnding]; it may be nil
 	// MakeRoom is called before each request that must work on a full disk. It may be nil.
 	MakeRoom func(context.Context)
@@ -65,6 +67,7 @@ type Engine struct {
 	root        string                                                                 // directory with /proc and /sys; "/" in production
 	cpuTime     func(container string) (time.Duration, error)                          // see Config
 	freeze      func(ctx context.Context, ids []string) (thaw func() error, err error) // see Config
+	resume      func(container string)                                                 // see Config
 	makeRoom    func(context.Context)                                                  // see Config
 	witnessed   Testimony                                                              // see Config
 	life        string                                                                 // tells this process from earlier agents
@@ -119,6 +122,7 @@ func New(cfg Config) (*Engine, error) {
 	e.pauses.over, e.pauses.requests = map[string]chan struct{}{}, map[string]int{}
 	e.makeRoom, e.leftovers = cfg.MakeRoom, make(chan struct{}, 1)
 	e.witnessed, e.life = cfg.Witnessed, rand.Text()
+	e.resume = cfg.Resume
 	e.imageCache = openImageCache(cfg.ImageCache)
 	if e.freeze = cfg.Freeze; e.freeze == nil {
 		e.freeze = e.freezeGroups

@@ -39,10 +39,13 @@ func (e *Engine) Interrupt(ctx context.Context, id string, grace time.Duration) 
 	return e.stopAll(ctx, id, grace, untilSaved, SignalledNone, func(Signalled) {})
 }
 
-// AbandonStop is for a container that runs on although an earlier life of the agent has begun one of these stops. Only a
-// preemption that is called off gets here. After an aborted move, a launcher stays paused until its container restarts.
+// AbandonStop is for a container that runs on although an earlier life of the agent may have begun one of these stops, as after
+// a preemption that is called off or a move that is aborted. It lets the launchers go on that such a stop has left paused.
 func (e *Engine) AbandonStop(id string) {
-	if e.local {
+	switch {
+	case e.resume != nil:
+		e.resume(id)
+	case e.local:
 		inside.ResumeLaunchers(id)
 	}
 }

@@ -38,6 +38,7 @@ type Host struct {
 	Blind   bool          // the engine does not say where its images are
 	Slow    time.Duration // how long a Blind engine takes to answer
 	Looks   atomic.Int32  // how often a Blind engine was asked for that
+	Resumes atomic.Int32  // how often the launchers of a container were told to go on
 	Mover   *image.Mover
 	diary   diary
 	End     func() // ends the agent's life; may be called twice

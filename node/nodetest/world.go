@@ -87,7 +87,8 @@ func (w *World) Boot(name string) *Host {
 		}
 	})
 	var err error
-	if h.Docker, err = engine.New(engine.Config{Dial: pipe.Dial, Witnessed: h.Twin.Witnessed}); err != nil {
+	resume := func(string) { h.Resumes.Add(1) }
+	if h.Docker, err = engine.New(engine.Config{Dial: pipe.Dial, Witnessed: h.Twin.Witnessed, Resume: resume}); err != nil {
 		w.Fatal(err)
 	}
 	h.Live()

@@ -92,6 +92,10 @@ func (n *Runners) do(r *runner, l *Look, move *migration, action Action) error {
 	case Start:
 		return n.startDispatched(r, p, c)
 	case Begin:
+		// The container may have outlived the stop for a move that was aborted.
+		if p.WasResumed() {
+			n.Cfg.Engine.AbandonStop(p.Container)
+		}
 		return n.begin(p)
 	case Dismiss:
 		return n.giveBack(p, c.Restart, nil)

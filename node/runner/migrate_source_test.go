@@ -63,6 +63,30 @@ func TestAnAbortedMoveStartsTheContainerWhateverTheLeadersClockSays(t *testing.T
 	})
 }
 
+func TestAnAbortedMoveResumesTheLaunchersThatAKilledAgentHasLeftPaused(t *testing.T) {
+	resting(t, func(h *nodetest.Host) {
+		w, target := h.W, h.W.Add("n2")
+		p, id := h.Create("nb", sched.Request{})
+		has, err := h.Docker.Details(w.Context(), begun(h, id))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		// The agent dies during the stop, which the container survives.
+		h.End()
+		index := w.Propose(ledger.Command{Migrate: &ledger.Migrate{Placement: p.ID, Container: id, Candidates: []string{target.ID}}})
+		w.Propose(ledger.Command{Proceed: &ledger.Proceed{Placement: p.ID, Migration: index, Node: target.ID, To: ledger.MigrationCopied}})
+		w.Propose(ledger.Command{Proceed: &ledger.Proceed{Placement: p.ID, Migration: index, Node: h.ID, To: ledger.MigrationStopping, Ran: true, Started: has.Started}})
+		w.Propose(ledger.Command{Abort: &ledger.Abort{Placement: p.ID, Migration: index}})
+
+		h.Run()
+		w.Within(time.Minute, "it counts as running", func() bool { return w.Placement(p.ID).State() == ledger.StateHolding })
+		if !runs(h, id) || h.Resumes.Load() == 0 {
+			t.Errorf("it runs: %t, and its launchers were resumed %d times", runs(h, id), h.Resumes.Load())
+		}
+	})
+}
+
 func TestAContainerThatWasLostBeforeItsStartAfterAMoveComesBackInTheQueue(t *testing.T) {
 	withFrozen(t, nil, `{"Image":"busybox","HostConfig":{"RestartPolicy":{"Name":"always"}}}`, func(h *nodetest.Host, p *ledger.Placement) {
 		h.End()
