@@ -424,6 +424,15 @@ func (l *Ledger) settleLaunched(job string, members []*Placement) {
 		return
 	}
 
+	// Ray's workers fail a minute after their head has ended, and their ends may be recorded first. A rank 0 that was told to
+	// stop has a cause in its end, or is marked as stopped, so no clocks need be compared.
+	head := members[0]
+	hasHeadFinished := head.Gang().EndsWithRank0 && head.Rank() == 0 && head.HasFinished() && !head.Stopped
+	// In old logs, the end that was recorded first decided.
+	if hasHeadFinished && outcome.Kind == OutcomeFailed && outcome.Rank != 0 && !l.replaysBelow(36) {
+		outcome = &Outcome{Kind: OutcomeDone}
+	}
+
 	// The members that are stopped after rank 0's success tell only with their ends that they have lost a process.
 	starved := slices.IndexFunc(members, func(p *Placement) bool { return p.Rests() && p.End != nil && p.End.Cause == CauseMemory })
 	// In old logs, that did not count.
@@ -461,8 +470,7 @@ func (l *Ledger) settleLaunched(job string, members []*Placement) {
 }
 
 // findOutcome returns the outcome that follows from the members of a launched round, or nil if it goes on. It knows only the
-// ends that are recorded. Ray's workers fail a minute after their head has ended, so such a gang fails if the end of rank 0 is
-// recorded later than that.
+// ends that are recorded: settleLaunched corrects the outcome for those that come later.
 func (l *Ledger) findOutcome(members []*Placement) *Outcome {
 	if rank := MissingRank(members); rank >= 0 {
 		return &Outcome{Kind: OutcomeGone, Rank: rank}

@@ -127,6 +127,41 @@ func TestTheOutcomeOfARoundIsTheFirstThingThatEndsIt(t *testing.T) {
 	}
 }
 
+func TestTheSuccessOfADriverCountsAlsoIfItIsRecordedLast(t *testing.T) {
+	const aFinishes, bFails = `rest a ca on=n1 exit=0;`, `rest b cb2 on=n2 exit=1;`
+	const reportRuns = `call r on=n2`
+	for name, c := range map[string]struct{ options, steps, want string }{
+		"after its worker's end":  {"/rank0", bFails + aFinishes + reportRuns, "resting &{done 0 <nil>}"},
+		"after its worker's halt": {"/rank0", `halt b failed;` + aFinishes + bFails + reportRuns, "resting &{done 0 <nil>}"},
+		"with a retry left":       {"/rank0/retries=1", bFails + aFinishes + reportRuns, "resting &{done 0 <nil>}"},
+		"a user has stopped it":   {"/rank0", bFails + `halt a stopped;` + aFinishes + barred, "resting &{failed 1 <nil>}"},
+		"it is no driver":         {"", bFails + aFinishes + barred, "resting &{failed 1 <nil>}"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			const report = `reserve r report on=n2 job=report after=g wait; confirm r cr;`
+			a := playJobs(t, gangWaits(c.options)+report+gangDispatched+gangStarts+c.steps).Placement("a")
+			if got := fmt.Sprint(a.State(), " ", a.Gang().Outcome); got != c.want {
+				t.Errorf("a is %s, want %s", got, c.want)
+			}
+		})
+	}
+}
+
+func TestAFailureStandsIfTheDriverWasInterruptedOrTheLogIsOld(t *testing.T) {
+	for _, c := range []struct {
+		level int
+		cause Cause
+	}{{Version, CauseEngine}, {35, ""}} {
+		l := playJobs(t, gangWaits("/rank0")+gangDispatched+gangStarts+`rest b cb2 on=n2 exit=1`)
+		l.level = c.level
+		a := l.Placement("a")
+		must(t, l, Command{Rest: &Rest{Placement: a.ID, Node: a.Node, Container: a.Container, Run: a.Run, Woke: a.Woke, End: &End{Cause: c.cause}}})
+		if a = l.Placement("a"); !a.Rests() || a.Gang().Outcome.Kind != OutcomeFailed {
+			t.Errorf("%+v: a is %s with %v", c, a.State(), a.Gang().Outcome)
+		}
+	}
+}
+
 func TestAJobAfterAGangNeedsOneRoundInWhichAllFinish(t *testing.T) {
 	const again = `wait 1; call a on=n1,n2;` + gangStarts
 	playJobs(t, gangWaits("/retries=2")+`reserve r report on=n2 job=report after=g wait; confirm r cr;`+gangDispatched+gangStarts+
