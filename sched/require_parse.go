@@ -38,14 +38,11 @@ var (
 // what it does not understand and what is beyond the limits, so the variables never ask for more than they do
 // of the toolkit. To that it adds what the clues say of the image.
 func ReadRequirements(env []string, clues Clues) (list []Requirement) {
-	values := map[string]string{}
-	for _, variable := range env {
-		name, value, _ := strings.Cut(variable, "=")
-		values[name] = value
-	}
-	if disabled, _ := strconv.ParseBool(values[disableRequire]); disabled {
+	if DisablesRequirements(env) {
 		return nil
 	}
+
+	values := readVariables(env)
 	add := func(name, text string) {
 		if terms := compactTerms(text); terms != "" && len(list) < maxRequirements {
 			list = append(list, Requirement{name, terms})
@@ -60,6 +57,21 @@ func ReadRequirements(env []string, clues Clues) (list []Requirement) {
 		}
 	}
 	return clues.require(list, values)
+}
+
+// DisablesRequirements reports whether an environment turns all requirements off.
+func DisablesRequirements(env []string) bool {
+	isDisabled, _ := strconv.ParseBool(readVariables(env)[disableRequire])
+	return isDisabled
+}
+
+func readVariables(env []string) map[string]string {
+	values := map[string]string{}
+	for _, variable := range env {
+		name, value, _ := strings.Cut(variable, "=")
+		values[name] = value
+	}
+	return values
 }
 
 // compactTerms returns the value of a variable in the form of Requirement.Terms, or "" if it cannot.

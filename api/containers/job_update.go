@@ -92,7 +92,9 @@ func (a *Containers) readUpdate(w http.ResponseWriter, c *fleet.Call, p *ledger.
 		if !a.Hosts.Answers(p.Node) || a.Inspect(c.Context(), p.Node, p.Container, &in) != nil {
 			in.Config.Env = a.images.ImageConfig(c.Context(), p.Image).Env
 		}
-		gpus.Requires = a.FindRequirements(c.Context(), p, in.Config.Env)
+		if gpus.Requires, err = a.FindRequirements(c.Context(), p, in.Config.Env); err != nil {
+			return nil, err
+		}
 		if err := a.CheckCUDAChoice(in.Config.FindKeptCUDAChoice(), &gpus); err != nil && !in.HostConfig.Privileged {
 			return nil, err
 		}

@@ -341,7 +341,9 @@ func (r *orderReader) chooseHosts() error {
 
 	needs := slices.Concat(request.LimitNeeds(wanted), r.spec.Needs(wanted.WantsGPUs()))
 	o.refusals.IsUnmet = a.Require(ctx, wanted, needs)
-	a.requireOfGPUs(ctx, o)
+	if err := a.requireOfGPUs(ctx, o); err != nil {
+		return err
+	}
 	a.RequirePaths(ctx, wanted, r.spec.Devices())
 	a.PreferPlatform(ctx, o)
 	return a.pin(ctx, r.rules, r.spec, r.overlay, o)

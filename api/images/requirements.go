@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ddocker/api/local"
+	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
 	"ddocker/machine/image"
@@ -26,8 +27,13 @@ type ImageUse struct {
 	Env      []string
 }
 
-// FindRequirements returns what a container requires of its GPUs. If no host that has the image answers, its files do not count.
-func (a *Images) FindRequirements(ctx context.Context, use ImageUse) []sched.Requirement {
+// FindRequirements returns what a container requires of its GPUs. It fails if no host can look into the image: with a driver
+// that is too old, PyTorch computes on the CPU without a word.
+func (a *Images) FindRequirements(ctx context.Context, use ImageUse) ([]sched.Requirement, error) {
+	if sched.DisablesRequirements(use.Env) {
+		return nil, nil
+	}
+
 	var clues sched.Clues
 	for _, variable := range use.Env {
 		if list, isList := strings.CutPrefix(variable, protocol.VariablePackages+"="); isList {
@@ -35,7 +41,11 @@ func (a *Images) FindRequirements(ctx context.Context, use ImageUse) []sched.Req
 		}
 	}
 
-	inside := a.readClues(ctx, use.ID)
+	inside, err := a.readClues(ctx, use.ID)
+	if err != nil {
+		return nil, wire.Refusef(http.StatusServiceUnavailable, "cannot tell which GPU driver image %s needs: %v. "+
+			"Try again, or skip this check with -e NVIDIA_DISABLE_REQUIRE=1", use.Name, err)
+	}
 	clues.PyTorch, clues.Steps = inside.PyTorch, inside.Steps
 
 	name, _, _ := strings.Cut(use.Name, "@")
@@ -43,7 +53,7 @@ func (a *Images) FindRequirements(ctx context.Context, use ImageUse) []sched.Req
 	if clues.PyTorch == "" { // or no name counts
 		clues.Names = append(clues.Names, a.listCUDANames(ctx, use, inside)...)
 	}
-	return sched.ReadRequirements(use.Env, clues)
+	return sched.ReadRequirements(use.Env, clues), nil
 }
 
 // listCUDANames returns the names with a version of CUDA that an image and its bases have, the nearest first. Engines know
@@ -65,10 +75,12 @@ func (a *Images) listCUDANames(ctx context.Context, use ImageUse, inside engine.
 	})
 	slices.SortStableFunc(found, func(x, y *ledger.Image) int { return cmp.Compare(len(y.Layers), len(x.Layers)) })
 
-	// An image that only sets variables has the layers of its own base.
+	// An image that only sets variables has the layers of its own base. Only the history tells them apart, so without
+	// that the layers count.
 	for _, i := range found {
-		steps := a.readClues(ctx, i.ID).Steps
-		if i.ID == use.ID || len(steps) > 0 && slices.Equal(steps, inside.Steps[max(0, len(inside.Steps)-len(steps)):]) {
+		other, err := a.readClues(ctx, i.ID)
+		isBase := len(other.Steps) > 0 && slices.Equal(other.Steps, inside.Steps[max(0, len(inside.Steps)-len(other.Steps)):])
+		if i.ID == use.ID || isBase || err != nil {
 			names = append(names, i.Name)
 		}
 	}
@@ -88,10 +100,10 @@ type knownClues struct {
 	byID map[string]func() (engine.ImageClues, error)
 }
 
-// readClues returns the clues of an image, or none if they cannot be had or no GPU could be compared with them.
-func (a *Images) readClues(ctx context.Context, id string) engine.ImageClues {
+// readClues returns the clues of an image, or none if no GPU could be compared with them.
+func (a *Images) readClues(ctx context.Context, id string) (engine.ImageClues, error) {
 	if id == "" || !ledger.See(a.Cfg.Log, knowsDrivers) {
-		return engine.ImageClues{}
+		return engine.ImageClues{}, nil
 	}
 
 	known := &a.clues
@@ -108,12 +120,11 @@ func (a *Images) readClues(ctx context.Context, id string) engine.ImageClues {
 
 	clues, err := read()
 	if err != nil {
-		a.Cfg.Logger.Warn("cannot tell from its files which driver an image needs", "image", id, "error", err)
 		known.mu.Lock()
 		defer known.mu.Unlock()
 		delete(known.byID, id)
 	}
-	return clues
+	return clues, err
 }
 
 // knowsDrivers reports whether any host has said which version of CUDA its driver supports.

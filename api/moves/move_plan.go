@@ -219,7 +219,9 @@ func (m *planner) resize(ctx context.Context) (resized bool, err error) {
 		}
 	}
 	if now.Ports = was.Ports; now.WantsGPUs() {
-		now.Requires = m.containers.FindRequirements(ctx, m.p, m.inspection.Config.Env)
+		if now.Requires, err = m.containers.FindRequirements(ctx, m.p, m.inspection.Config.Env); err != nil {
+			return false, err
+		}
 	}
 	resized = !ledger.IsSameSize(&now, was)
 	if m.Migrate.Request, m.Migrate.Type = now, kind; !resized && kind == "" {

@@ -64,6 +64,29 @@ func TestTheInstalledPyTorchDecidesWhichDriverAnImageNeeds(t *testing.T) {
 	})
 }
 
+func TestAnImageThatCannotBeReadGetsNoGPUUnchecked(t *testing.T) {
+	apitest.InWorld(t, 2, func(w *apitest.World) {
+		installDrivers(w)
+		h, holder := w.Hosts[0], w.Hosts[1]
+		holder.Twin.AddFile("new:latest", torchFile, []byte("cuda = '13.0'\n"))
+		w.Settle()
+
+		holder.Twin.RefuseWith(http.StatusInternalServerError, func(r *http.Request) string {
+			if strings.HasSuffix(r.URL.Path, "/history") {
+				return "input/output error"
+			}
+			return ""
+		})
+		said := h.Ask(wire.Post, "/containers/create", withGPU("new"))
+		w.WantWords(said.Body, "cannot tell which GPU driver image new needs", "input/output error", "-e NVIDIA_DISABLE_REQUIRE=1")
+		apitest.WantList(t, "containers", h.ContainerNames())
+		h.Create("unchecked", `{"Image":"new","Env":["NVIDIA_DISABLE_REQUIRE=1"],"HostConfig":{`+oneGPU+`}}`)
+
+		holder.Twin.RefuseIf(func(*http.Request) string { return "" })
+		wantTooNew(w, "new", "its PyTorch")
+	})
+}
+
 func TestAColleaguesTagDoesNotKeepAnImageFromRunning(t *testing.T) {
 	apitest.InWorld(t, 1, func(w *apitest.World) {
 		installDrivers(w)
