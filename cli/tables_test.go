@@ -133,7 +133,7 @@ Role:       user
 Containers: 2 running, 2 queued
 In use:     2 GPUs, 2.5 cores, 3GiB of memory
 GPU quota:  2 of 1 used: over quota
-Hard limit: 0 of 4 GPUs used by --rm and compose containers, which must fit on 4 GPUs
+Hard limit: 0 of 4 GPUs used (only --rm and compose containers count)
 Idle limit: a container can be preempted after being idle for 1h30m
 `)
 	g.Answers(protocol.PathQueue, http.StatusOK, `[{"Name":"his","User":"bob"},{"Name":"hers","User":"ann"}]`)

@@ -20,7 +20,7 @@ import (
 	"ddocker/test/lab"
 )
 
-// lastRelease is the only one that CI builds.
+// lastRelease is the one from which test-release, test-systemd and test-vm upgrade.
 const (
 	lastRelease = "437d41ec"
 	lastLevel   = 35

@@ -168,8 +168,8 @@ func (me *userSummary) describe() string {
 	default:
 		line("GPU quota", "%g of %g used", gpus.QuotaUsed, *gpus.Quota)
 	}
-	if me.GPUHardLimit != nil && gpus.HardLimit != nil {
-		line("Hard limit", "%g of %s used by --rm and compose containers, which must fit on %s", gpus.HardLimitUsed, countGPUs(*gpus.HardLimit), countGPUs(float64(*me.GPUHardLimit)))
+	if gpus.HardLimit != nil {
+		line("Hard limit", "%g of %s used (only --rm and compose containers count)", gpus.HardLimitUsed, countGPUs(*gpus.HardLimit))
 	}
 	if s := me.TimeLimitSeconds; s != nil {
 		line("Time limit", "a container can be preempted after running for %s", table.BriefDuration(time.Duration(*s)*time.Second))
