@@ -46,7 +46,7 @@ func newCopy(a *command.App) *cobra.Command {
 		Short: "Copy files from a dataset",
 		Long: "Copy a file or directory from a dataset to this machine. Without PATH, all files go into DEST_PATH. " +
 			"If PATH is a link, its target is copied. With '-', a tar archive goes to standard output.\n\n" +
-			"Nothing is overwritten. A directory that has other files than those of the version is refused, and a single file of the same name becomes FILE~1.",
+			"Nothing is overwritten. A directory that has files of another version is refused, and a single file of the same name becomes FILE~1.",
 		Example:           "  ddocker dataset cp imagenet:/labels.csv .\n  ddocker dataset cp models@2 ./models\n  ddocker dataset cp models - | tar t",
 		Args:              syntax.Arguments(2, 2),
 		ValidArgsFunction: completion.Names(a, 1, completion.DatasetNames),

@@ -5,9 +5,13 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
+
+	"github.com/containerd/errdefs"
 
 	"ddocker/cli/apiclient"
 	"ddocker/cli/command/job/batch"
@@ -16,8 +20,11 @@ import (
 
 // A copy leaves no note in its directory, which must equal the version. Its files are known by their sizes and times instead.
 
-// checkDestination refuses a directory that has anything but files of the version that an answer has. The cluster forgets the
-// files of a version that is removed, so nobody can tell them from the user's own.
+// maxCompared is how many other versions are searched for the files of a destination.
+const maxCompared = 20
+
+// checkDestination refuses a directory in which the version that an answer has would replace files, or mix with another
+// version.
 func (o *download) checkDestination(ctx context.Context, cluster *apiclient.Connection, answer http.Header, dir *os.Root) error {
 	if entries, _ := fs.ReadDir(dir.FS(), "."); len(entries) == 0 { // the copy reports a directory that cannot be used
 		return nil
@@ -31,10 +38,12 @@ func (o *download) checkDestination(ctx context.Context, cluster *apiclient.Conn
 	}
 
 	var differing protocol.Omitted
-	isDirectory := map[string]bool{}
+	isOwn, isDirectory := map[string]bool{}, map[string]bool{}
 	_, err := walkFiles(ctx, cluster, fileListing{ref: ref.String(), path: o.path, recursive: true}, func(f protocol.DatasetFile) {
 		isDirectory[f.Path] = f.IsDirectory
-		if differs(dir, f) {
+		if exists, isCopy := compare(dir, f); isCopy {
+			isOwn[f.Path] = true
+		} else if exists {
 			differing.Add(f.Path)
 		}
 	})
@@ -45,12 +54,42 @@ func (o *download) checkDestination(ctx context.Context, cluster *apiclient.Conn
 		return refuse("files of the same names with other sizes or times", differing)
 	}
 
-	foreign, err := findForeign(dir, isDirectory)
-	if err != nil {
-		return fmt.Errorf("check the files in %s: %w", dir.Name(), err)
+	var versions []protocol.Dataset
+	if err := cluster.Get(ctx, protocol.PathDatasets, url.Values{"name": {protocol.DatasetRef{Owner: ref.Owner, Name: ref.Name}.String()}}, &versions); err != nil {
+		return err
 	}
-	if foreign.Count > 0 {
-		return refuse("files that are not in that version", foreign)
+	newest := ref.Version
+	for _, d := range versions {
+		newest = max(newest, d.Version)
+	}
+	versions = slices.DeleteFunc(versions, func(d protocol.Dataset) bool { return d.Version == ref.Version || len(listLive(&d)) == 0 })
+
+	// Any file may be from a version that cannot be compared, such as one that was pruned.
+	if others := newest - 1; len(versions) < others || others > maxCompared {
+		foreign, err := findForeign(dir, isDirectory)
+		if err != nil {
+			return fmt.Errorf("check the files in %s: %w", dir.Name(), err)
+		}
+		if foreign.Count > 0 {
+			return refuse("files that may be from another version", foreign)
+		}
+		return nil
+	}
+
+	for _, d := range versions {
+		var found protocol.Omitted
+		other := protocol.DatasetRef{Owner: d.Owner, Name: d.Name, Version: d.Version}
+		_, err := walkFiles(ctx, cluster, fileListing{ref: other.String(), path: o.path, recursive: true}, func(f protocol.DatasetFile) {
+			if _, isCopy := compare(dir, f); isCopy && !isOwn[f.Path] {
+				found.Add(f.Path)
+			}
+		})
+		if err != nil && !errdefs.IsNotFound(err) {
+			return err
+		}
+		if found.Count > 0 {
+			return refuse("files of "+refOf(&d), found)
+		}
 	}
 	return nil
 }
@@ -75,14 +114,14 @@ func findForeign(dir *os.Root, isDirectory map[string]bool) (foreign protocol.Om
 	return foreign, err
 }
 
-// differs reports whether a directory has something else under the name of a version's regular file.
-func differs(dir *os.Root, f protocol.DatasetFile) bool {
+// compare looks for a regular file of a version in a directory.
+func compare(dir *os.Root, f protocol.DatasetFile) (exists, isCopy bool) {
 	if f.IsDirectory || f.Target != "" {
-		return false
+		return false, false
 	}
 	info, err := dir.Lstat(filepath.FromSlash(f.Path))
 	if err != nil {
-		return false
+		return false, false
 	}
 
 	// Windows rounds times to 100 ns, and other disks to as much as two seconds.
@@ -91,5 +130,5 @@ func differs(dir *os.Root, f protocol.DatasetFile) bool {
 		margin = 2 * time.Second
 	}
 	hasTime := f.Modified.IsZero() || info.ModTime().Sub(f.Modified).Abs() < margin
-	return !info.Mode().IsRegular() || info.Size() != f.Bytes || !hasTime
+	return true, info.Mode().IsRegular() && info.Size() == f.Bytes && hasTime
 }

@@ -89,6 +89,13 @@ func TestCopyNeitherMixesNorOverwritesVersions(t *testing.T) {
 	versions := map[string][]string{
 		"fit@1": {"model"}, "fit@2": {"model", "notes"}, "fit@3": {"epoch-10"}, "fit@4": {"steps/100"}, "fit@5": {"steps/200"},
 	}
+	g.HandleFunc("GET /ddocker/datasets", func(w http.ResponseWriter, _ *http.Request) {
+		var list []protocol.Dataset
+		for ref := range versions {
+			list = append(list, protocol.Dataset{Name: "fit", Version: int(ref[4] - '0'), Hosts: []string{"n1"}})
+		}
+		fmt.Fprint(w, clitest.AsJSON(list))
+	})
 	timeOf := func(ref string) time.Time { return made.Add(time.Duration(ref[4]) * time.Millisecond) }
 	g.HandleFunc("GET /ddocker/datasets/{ref}/files", func(w http.ResponseWriter, r *http.Request) {
 		for _, name := range versions[r.PathValue("ref")] {
@@ -113,30 +120,31 @@ func TestCopyNeitherMixesNorOverwritesVersions(t *testing.T) {
 		require.NoError(t, out.Close())
 	})
 
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.WriteFile("unrelated", nil, 0o666))
+	g.Types(t, "dataset cp fit@1 .").Wants(t, 0, "")
+	g.Types(t, "dataset cp fit@1 .").Wants(t, 0, "")
+	g.Types(t, "dataset cp fit@2 .").Wants(t, 1, "", "nothing was copied", `other sizes or times ("model")`)
+	g.Types(t, "dataset cp fit@3 .").Wants(t, 1, "", "nothing was copied", `files of fit@1 ("model")`)
+	g.Types(t, "dataset cp fit@2:model .").Wants(t, 0, "", `as "model~1"`)
+
+	names, _ := filepath.Glob("*")
+	if first, _ := os.ReadFile("model~1"); string(first) != "fit@1" || strings.Join(names, " ") != "model model~1 unrelated" {
+		t.Errorf("there is %s, and the first model is %q", names, first)
+	}
+
 	// The cluster forgets a version that is pruned.
 	t.Chdir(t.TempDir())
 	g.Types(t, "dataset cp fit@4 .").Wants(t, 0, "")
 	delete(versions, "fit@4")
-	g.Types(t, "dataset cp fit@5 .").Wants(t, 1, "", "nothing was copied", `not in that version ("steps/100")`)
-	g.Types(t, "dataset cp fit@3 .").Wants(t, 1, "", "nothing was copied", `not in that version ("steps")`)
+	g.Types(t, "dataset cp fit@5 .").Wants(t, 1, "", "nothing was copied", `may be from another version ("steps/100")`)
+	g.Types(t, "dataset cp fit@3 .").Wants(t, 1, "", "nothing was copied", `may be from another version ("steps")`)
 
 	// A copy that was killed can be repeated.
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.WriteFile(".ddocker-fetch-0a1b2c3d", nil, 0o666))
 	g.Types(t, "dataset cp fit@5 .").Wants(t, 0, "")
 	g.Types(t, "dataset cp fit@5 .").Wants(t, 0, "")
-
-	t.Chdir(t.TempDir())
-	g.Types(t, "dataset cp fit@1 .").Wants(t, 0, "")
-	g.Types(t, "dataset cp fit@1 .").Wants(t, 0, "")
-	g.Types(t, "dataset cp fit@2 .").Wants(t, 1, "", "nothing was copied", `other sizes or times ("model")`)
-	g.Types(t, "dataset cp fit@3 .").Wants(t, 1, "", "nothing was copied", `not in that version ("model")`)
-	g.Types(t, "dataset cp fit@2:model .").Wants(t, 0, "", `as "model~1"`)
-
-	names, _ := filepath.Glob("*")
-	if first, _ := os.ReadFile("model~1"); string(first) != "fit@1" || strings.Join(names, " ") != "model model~1" {
-		t.Errorf("there is %s, and the first model is %q", names, first)
-	}
 }
 
 func TestRemoveAsksAboutSeveralVersions(t *testing.T) {
