@@ -77,11 +77,11 @@ WAITING   := test-faults test-lab-race test-old-releases test-docker test-releas
 SUITES    := $(ALONE) -- $(COMPUTING) -- $(INSTALLED) $(addprefix -- ,$(WAITING))
 LANES     ?= 4
 # The pages that suites type or check. An edit of another page discards no pass.
-export PAGES := test-plain:*.md,docs test-manual:*.md,docs \
-  test-lab-race:README.md,docs/admin/tutorial.md,docs/admin/lab-settings.md \
+export PAGES := test-plain:*.md,docs test-manual:*.md,docs test-systemd:README.md \
+  test-lab-race:docs/admin/tutorial.md,docs/admin/lab-settings.md \
   test-training:docs/use/data.md,docs/use/multi-node.md,docs/admin/lab-settings.md \
   test-race:docs/reference/routes.md test-faults:docs/admin/disks.md test-first-day:docs/use/first-day.md test-jupyterhub:docs/admin/jupyterhub.md \
-  test-metrics:docs/admin/monitoring.md test-services:docs/admin/offsite.md
+  test-metrics:docs/admin/monitoring.md test-services:docs/admin/maintenance.md
 
 # $(call except,PACKAGES) lists all other packages. The slowest comes first, so that the rest fits beside it.
 except = ddocker/agent $$(go list ./... | grep -vxFf <(printf '%s\n' ddocker/agent $(1)))
