@@ -10,7 +10,7 @@ type Overtaking struct {
 	passed map[string]overtaken // by container: the first request, from which its start took something
 }
 
-// overtaken is a request as it was at a start. If its user resizes it later, that start could not have left room for it.
+// overtaken is a request as it was at a start.
 type overtaken struct {
 	name string
 	Request
@@ -41,7 +41,7 @@ func (o *Overtaking) Start(c *Cluster, started *Work) error {
 	}
 	after := *c
 	after.Running = append(slices.Clone(c.Running), started)
-	isOthersRoom := slices.ContainsFunc(c.Hosts, func(h Host) bool { return h.Name == started.Host && c.isPromisedAway(first, h) })
+	isOthersRoom := slices.ContainsFunc(c.Hosts, func(h Host) bool { return h.Name == started.Host && c.isPromisedAway(first, started, h) })
 	if c.Fits(first) && !after.Fits(first) && !isOthersRoom {
 		return fmt.Errorf("%s takes the room on %s in which %s, the first in the queue, could start", started.Name, started.Host, first.Name)
 	}
@@ -56,11 +56,19 @@ func (o *Overtaking) Start(c *Cluster, started *Work) error {
 	return nil
 }
 
-// isPromisedAway reports whether a preemption has freed GPUs on a host for another request, without which the first has too few there.
-func (c *Cluster) isPromisedAway(first *Work, h Host) bool {
+// isPromisedAway reports whether a start is excused because a preemption has freed GPUs on its host for another request, without
+// which the first has too few there.
+func (c *Cluster) isPromisedAway(first, started *Work, h Host) bool {
+	// A request that lacks only one GPU still keeps its cores and memory, unless it is spare.
+	mayLack := 0
+	if started.GPUs == 0 && !first.Spare {
+		mayLack = 1
+	}
+
 	return slices.ContainsFunc(c.Waiting, func(q *Work) bool {
 		isDue := q != first && q.GPUs > 0 && q.Share == 0 && slices.Contains(q.Vacated, h.Name) && c.fitsOn(q, h, nil)
-		return isDue && c.fitsOn(first, h, nil) && c.findRoom(first, h, nil).gpus-q.GPUs < first.GPUs
+		lacks := first.GPUs - (c.findRoom(first, h, nil).gpus - q.GPUs)
+		return isDue && c.fitsOn(first, h, nil) && lacks > mayLack
 	})
 }
 
@@ -70,20 +78,33 @@ func (o *Overtaking) Check(c *Cluster) error {
 		return nil
 	}
 	first := c.First()
-	if first == nil || c.Fits(first) {
+	if first == nil {
 		return nil
 	}
-	later := filter(c.Running, func(r *Work) bool { return o.passed[r.Name] == overtaken{first.Name, first.Request} })
-	if !c.Fits(first, later...) {
-		return nil
-	}
-	for _, h := range c.Hosts {
-		at := slices.IndexFunc(later, func(r *Work) bool { return r.Host == h.Name })
-		if at >= 0 && c.findRoom(first, h, nil).gpus > 0 && c.fitsOn(first, h, later) {
-			return fmt.Errorf("%s started after %s was first in the queue, and keeps it from a free GPU on %s", later[at].Name, first.Name, h.Name)
+
+	for _, r := range c.Running {
+		then := o.passed[r.Name]
+		if then.name != first.Name {
+			continue
+		}
+
+		// A start cannot leave room for a size that a user chooses later. So it must also be in the way of the size that it has passed.
+		asPassed := *first
+		asPassed.Request = then.Request
+		later := filter(c.Running, func(other *Work) bool { return o.passed[other.Name] == then })
+		if c.isKeptOff(first, r.Host, later) && c.isKeptOff(&asPassed, r.Host, later) {
+			return fmt.Errorf("%s started after %s was first in the queue, and keeps it from a free GPU on %s", r.Name, first.Name, r.Host)
 		}
 	}
 	return nil
+}
+
+// isKeptOff reports whether a request waits beside a free GPU of a host only because of some running containers.
+func (c *Cluster) isKeptOff(w *Work, host string, by []*Work) bool {
+	if c.Fits(w) || !c.Fits(w, by...) {
+		return false
+	}
+	return slices.ContainsFunc(c.Hosts, func(h Host) bool { return h.Name == host && c.findRoom(w, h, nil).gpus > 0 && c.fitsOn(w, h, by) })
 }
 
 // FitsOnlyByOvertaking reports whether a request has room, but only with cores or memory that a request before it needs.

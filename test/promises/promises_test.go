@@ -69,6 +69,32 @@ func TestLaterWorkNeedNotForeseeAResize(t *testing.T) {
 	}
 }
 
+func TestAResizeExcusesOnlyWorkThatLeftRoomForTheOldSize(t *testing.T) {
+	for name, tc := range map[string]struct {
+		taken, resized int64
+		isKept         bool
+	}{
+		"it left room, and the request grows":      {3, 8, false},
+		"it left none, and the request grows":      {5, 8, true},
+		"it left none, and the request shrinks":    {5, 6, true},
+		"the request shrinks until it fits beside": {5, 5, false},
+	} {
+		c := newCluster(&Work{Name: "earlier", Account: "alice", Request: Request{Memory: 4}, Host: "a"})
+		first := &Work{Name: "first", Account: "bob", Request: Request{GPUs: 1, Model: "titan", Memory: 7}}
+		later := &Work{Name: "later", Account: "alice", Request: Request{Memory: tc.taken}, Host: "a"}
+		c.Waiting = []*Work{first}
+		var o Overtaking
+		if err := o.Start(c, later); err != nil {
+			t.Fatal(err)
+		}
+
+		c.Running, first.Memory = []*Work{later}, tc.resized
+		if err := o.Check(c); (err != nil) != tc.isKept {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
 func TestLaterWorkMayUseHostsThatAreNotReserved(t *testing.T) {
 	for reserved, isKept := range map[string]bool{"a": true, "b": false} {
 		c := newCluster(onGPU("b0"), onGPU("a0"))
@@ -95,6 +121,21 @@ func TestRoomThatIsFreedForAnotherRequestIsNotTheFirstOnes(t *testing.T) {
 		var o Overtaking
 		if err := o.Start(c, onGPU("a0")); (err != nil) != isTaken {
 			t.Errorf("after a preemption on host %s: %v", vacated, err)
+		}
+	}
+}
+
+func TestARequestThatLacksOneGPUAfterAPreemptionKeepsItsMemory(t *testing.T) {
+	for promised, isTaken := range map[int]bool{1: true, 2: false} {
+		c := newCluster(onGPU("b0"))
+		c.Limits = nil
+		c.Waiting = []*Work{
+			{Name: "first", Account: "bob", Request: Request{GPUs: 2, Memory: 7}},
+			{Name: "preempting", Account: "carol", Request: Request{GPUs: promised}, Vacated: []string{"a"}, Since: 1},
+		}
+		var o Overtaking
+		if err := o.Start(c, &Work{Name: "later", Account: "alice", Request: Request{Memory: 4}, Host: "a"}); (err != nil) != isTaken {
+			t.Errorf("with %d GPUs promised to another request: %v", promised, err)
 		}
 	}
 }
