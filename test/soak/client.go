@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -216,11 +217,10 @@ func (c *client) remove(ctx context.Context) error {
 		return err
 	}
 
-	// While its host is down, this gives the container up. The answer then says so, unless it is lost.
 	var answer http.Header
 	c.expected.change(o.name, func(o *own) { o.unsure, o.unsureOf = true, "remove" })
 	err = c.agent().Ask(ctx, http.MethodDelete, "/containers/"+o.name+"?force=1", nil, &answer)
-	if err != nil || strings.Contains(answer.Get(protocol.HeaderWarning), url.PathEscape("kept as "+o.name+"-on-")) {
+	if mayBeGivenUp(o.name, answer, err) {
 		c.givenUp.Store(o.id, o.name)
 	}
 	if err != nil {
@@ -229,6 +229,21 @@ func (c *client) remove(ctx context.Context) error {
 	c.expected.drop(o.name)
 	c.forget(o.name)
 	return nil
+}
+
+// mayBeGivenUp reports whether "rm -f" may have given a container up, as it does while the host is down. The answer then says so,
+// unless it is lost: on its way to the client, or from the leader to the agent. A refusal gives nothing up.
+func mayBeGivenUp(name string, answer http.Header, err error) bool {
+	if err == nil {
+		return strings.Contains(answer.Get(protocol.HeaderWarning), url.PathEscape("kept as "+name+"-on-"))
+	}
+	if refused, ok := errors.AsType[*judge.StatusError](err); ok {
+		return refused.Code >= http.StatusInternalServerError && strings.Contains(refused.Message, "the cluster has not confirmed the change")
+	}
+
+	broken, ok := errors.AsType[*net.OpError](err)
+	wasNeverSent := ok && broken.Op == "dial"
+	return !wasNeverSent
 }
 
 func (c *client) rename(ctx context.Context) error {

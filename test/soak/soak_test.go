@@ -4,10 +4,15 @@ import (
 	"encoding/xml"
 	"errors"
 	"io"
+	"net"
+	"net/http"
+	"net/url"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
+	"ddocker/protocol"
 	"ddocker/test/judge"
 )
 
@@ -82,6 +87,30 @@ func TestWhatClientsWereToldIsCompared(t *testing.T) {
 		}
 		if wrong := all.compare(have); len(wrong) != test.wrong {
 			t.Errorf("%s: %q", test.name, wrong)
+		}
+	}
+}
+
+func TestOnlyAWarningOrALostAnswerLetsARemovedContainerComeBack(t *testing.T) {
+	warned := http.Header{}
+	warned.Set(protocol.HeaderWarning, url.PathEscape("the container is stopped and kept as a-on-h2"))
+	const silent = "container a is on host h2, which does not answer"
+	for _, test := range []struct {
+		name   string
+		answer http.Header
+		err    error
+		want   bool
+	}{
+		{"it is removed", nil, nil, false},
+		{"it is given up", warned, nil, true},
+		{"the answer is lost", nil, io.ErrUnexpectedEOF, true},
+		{"the leader's answer is lost", nil, &judge.StatusError{Code: 503, Message: silent + ", and the cluster has not confirmed the change"}, true},
+		{"it is refused for a conflict", nil, &judge.StatusError{Code: 409, Message: "container a was removed meanwhile"}, false},
+		{"it is refused for its host", nil, &judge.StatusError{Code: 503, Message: silent}, false},
+		{"the agent is down", nil, &url.Error{Err: &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}}, false},
+	} {
+		if got := mayBeGivenUp("a", test.answer, test.err); got != test.want {
+			t.Errorf("%s: the container may come back: %v", test.name, got)
 		}
 	}
 }
