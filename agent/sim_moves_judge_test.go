@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 
 	"github.com/docker/docker/api/types/container"
@@ -193,9 +194,14 @@ func (c *caravan) judge() {
 		if wrong = c.listUnderWay(); len(wrong) == 0 {
 			c.removeAbandoned()
 			c.removeExpiringBackups(protocol.PathBackups, protocol.PathBackup)
-			c.fetchVolumes()
 			all = c.listCopies(nil)
-			wrong = slices.Concat(c.listLeftovers(all), c.left(), c.idle(), c.listUnderWay())
+			away := c.listDrainedAway(all)
+			wrong = slices.Concat(c.listLeftovers(all, away...), c.left(), c.idle(), c.listUnderWay())
+
+			// A fetch could tidy up after the drain, so it comes only when all else is right.
+			if len(wrong) == 0 {
+				wrong = c.fetchVolumes(away)
+			}
 		}
 		return wrong
 	}) {
@@ -217,24 +223,55 @@ func (c *caravan) judge() {
 	}
 }
 
-// fetchVolumes lets owners read from stopped containers whose volume a drain has taken to another host. That must bring the
-// volume back, or the engine would refuse to show any of the container's files.
-func (c *caravan) fetchVolumes() {
-	all := c.listCopies(nil)
-	for _, t := range c.travellers {
-		for _, e := range copiesOf(t, all) {
-			isAway := ledger.See(e.host.inside().Log, func(l *ledger.Ledger) bool {
-				p := l.Placement(e.Config.Labels[engine.LabelPlacement])
-				return p != nil && p.Container == e.ID && len(l.VolumesAway(p)) > 0
-			})
-			isDrained := slices.ContainsFunc(c.orders, func(o *order) bool { return o.host == e.host })
-			if isAway && isDrained && !e.host.hasArchived(e.ID) {
-				c.count("volumes fetched back after a drain")
-				_, err := e.host.dockerOf(t.owner).ContainerStatPath(c.soon(), e.ID, inVolume)
-				c.note(-1, "read %v, whose volume is away: %v", e, err)
-			}
+// mayLackVolume reports whether a drain may have taken the volume of a container to another host.
+func (c *caravan) mayLackVolume(e exemplar) bool {
+	return !e.State.Running && slices.ContainsFunc(c.orders, func(o *order) bool { return o.host == e.host })
+}
+
+func TestTheJudgeLetsADrainTakeOnlyTheVolumeOfAStoppedContainer(t *testing.T) {
+	drained, other := &simHost{}, &simHost{}
+	c := &caravan{orders: []*order{{host: drained}}}
+	on := func(m *simHost, runs bool) exemplar {
+		base := &container.ContainerJSONBase{State: &container.State{Running: runs}}
+		return exemplar{container.InspectResponse{ContainerJSONBase: base}, m}
+	}
+	if !c.mayLackVolume(on(drained, false)) {
+		t.Error("a stopped container on the drained host must have its volume")
+	}
+	if c.mayLackVolume(on(drained, true)) || c.mayLackVolume(on(other, false)) {
+		t.Error("a container that runs, or is on another host, may lack its volume")
+	}
+}
+
+// listDrainedAway returns those of the containers whose volume a drain has taken to another host.
+func (c *caravan) listDrainedAway(all []exemplar) (away []exemplar) {
+	for _, e := range all {
+		if !travellerName.MatchString(e.Name) || !c.mayLackVolume(e) || e.host.hasArchived(e.ID) {
+			continue
+		}
+		isAway := ledger.See(e.host.inside().Log, func(l *ledger.Ledger) bool {
+			p := l.Placement(e.Config.Labels[engine.LabelPlacement])
+			return p != nil && p.Container == e.ID && len(l.VolumesAway(p)) > 0
+		})
+		if isAway {
+			away = append(away, e)
 		}
 	}
+	return away
+}
+
+// fetchVolumes lets owners read from containers whose volume is away. That must bring the volume back, or the engine would refuse
+// to show any of the container's files. It returns what is wrong if the next look finds the same.
+func (c *caravan) fetchVolumes(away []exemplar) (wrong []string) {
+	for _, t := range c.travellers {
+		for _, e := range copiesOf(t, away) {
+			c.count("volumes fetched back after a drain")
+			_, err := e.host.dockerOf(t.owner).ContainerStatPath(c.soon(), e.ID, inVolume)
+			c.note(-1, "read %v, whose volume is away: %v", e, err)
+			wrong = append(wrong, fmt.Sprintf("a read of %v does not bring its volume back: %v", e, err))
+		}
+	}
+	return wrong
 }
 
 // removeAbandoned removes what moves have left on a machine that was taken out of the cluster during this schedule: stopped
@@ -305,7 +342,8 @@ func (h *member) awaitsNextTry(stage string) bool {
 }
 
 // listLeftovers returns the containers, volumes and stages that should be gone, and the containers that should run and do not.
-func (c *caravan) listLeftovers(all []exemplar) (wrong []string) {
+// The containers in away have their volume on one other host.
+func (c *caravan) listLeftovers(all []exemplar, away ...exemplar) (wrong []string) {
 	spare, backups := map[string]int{}, 0 // how many removed containers have had a volume; "" stands for anonymous ones
 	hasVolumeBackup := false              // it outlives its container
 	c.change(func() {
@@ -336,6 +374,10 @@ func (c *caravan) listLeftovers(all []exemplar) (wrong []string) {
 			}
 		}
 	})
+	kindOf := func(name string) string { return map[bool]string{true: name}[travellerName.MatchString(name)] }
+	for _, e := range away {
+		spare[kindOf(e.volume())]++
+	}
 	for _, m := range c.machines {
 		has, err := m.engine().VolumeList(c.soon(), volume.ListOptions{})
 		if err != nil {
@@ -345,7 +387,7 @@ func (c *caravan) listLeftovers(all []exemplar) (wrong []string) {
 			if slices.ContainsFunc(all, func(e exemplar) bool { return e.host == m && e.volume() == v.Name }) {
 				continue
 			}
-			name := map[bool]string{true: v.Name}[travellerName.MatchString(v.Name)]
+			name := kindOf(v.Name)
 			if spare[name]--; spare[name] < 0 {
 				wrong = append(wrong, fmt.Sprintf("volume %s is left on %s", v.Name, m.name))
 			}
