@@ -25,6 +25,7 @@ type replay struct {
 	promises   map[*tenant]*promise      // by waiter
 	claims     map[*tenant]time.Duration // by waiter: since when room must be made for it
 	overtaking promises.Overtaking
+	turns      promises.Turns
 }
 
 // place is what the log has said about a container.
@@ -34,6 +35,8 @@ type place struct {
 	noticed           time.Duration // when its present notice began
 	notice, grace     time.Duration // the least that the rules have promised since
 	waited            bool          // it has waited in the queue
+	isPushedOut       bool          // its latest grant ends, or has ended, by a preemption
+	ticket            ticket
 	verdicts          []*verdict
 	halts             []time.Duration // when its gang's round ended for another reason than a preemption
 	owed              []span          // from a user's stop that has not reached the holder, until the holder has carried it out
@@ -98,7 +101,8 @@ func (r *rivalry) repeat(index uint64, at time.Time, data []byte) {
 	for w, p := range r.log.promises {
 		hadCapacity[w] = r.hasCapacity(w, p.nodes, (*ledger.Placement).IsStopping)
 	}
-	barred, before := r.listBarred(), r.describeCluster()
+	barred, whole := r.listBarred(), r.describeWithWholeQueue()
+	before := omitBlocked(whole)
 	for _, wrong := range slices.Concat(passed(l, index, at, data), findPartial(l)) { // passed applies it
 		r.wrong("%s", wrong)
 	}
@@ -110,6 +114,7 @@ func (r *rivalry) repeat(index uint64, at time.Time, data []byte) {
 		}
 		r.note(-3, "entry %d at %v: %s is %s", index, r.log.stamp, t.name, describePlacement(now))
 		r.track(t, was, now)
+		r.trackTicket(t, was, now, data)
 		if now.IsStopping() && !was.IsStopping() {
 			victims = append(victims, t)
 		}
@@ -121,6 +126,7 @@ func (r *rivalry) repeat(index uint64, at time.Time, data []byte) {
 		}
 	}
 	r.trackMemberStop(data)
+	r.trackTurn(whole, data)
 	r.judgePromises(index, before, granted, data)
 	for w, p := range r.log.promises {
 		if now := r.placeOf(w); !now.Waits() || now.IsMigrating() { // a move holds the room already
@@ -195,7 +201,7 @@ func (r *rivalry) track(t *tenant, was, now *ledger.Placement) {
 		p.created = r.log.stamp
 	}
 	if p.waited = p.waited || now.Waits(); holds(now) && !holds(was) {
-		p.since = max(p.created, r.log.stamp)
+		p.since, p.isPushedOut = max(p.created, r.log.stamp), false
 	}
 	if g := now.Gang(); now == nil || g != nil && g.Outcome != nil && g.Outcome.Kind != ledger.OutcomePreempted {
 		p.halts = append(p.halts, r.log.at)
@@ -221,10 +227,11 @@ func (r *rivalry) track(t *tenant, was, now *ledger.Placement) {
 		if w := r.log.book.Placement(now.Preemption.For); w != nil {
 			v.waiter = r.find(w.Name)
 		}
-		p.verdicts = append(p.verdicts, v)
+		p.verdicts, p.isPushedOut = append(p.verdicts, v), true
 	case was.IsStopping() && !now.IsStopping():
 		v := p.verdicts[len(p.verdicts)-1]
 		if v.to, v.calledOff = r.log.at, holds(now); v.calledOff {
+			p.isPushedOut = false
 			r.count("stops called off")
 			delete(r.log.promises, v.waiter)
 		}

@@ -29,6 +29,18 @@ func describeHost(h *sched.Host) promises.Host {
 
 // describeCluster returns the present state of the replay. The victims are just being decided on.
 func (r *rivalry) describeCluster(victims ...*tenant) *promises.Cluster {
+	return omitBlocked(r.describeWithWholeQueue(victims...))
+}
+
+// omitBlocked returns a cluster without the requests that the hard limit keeps from all GPUs.
+func omitBlocked(whole *promises.Cluster) *promises.Cluster {
+	c := *whole
+	c.Waiting = slices.DeleteFunc(slices.Clone(c.Waiting), func(w *promises.Work) bool { return w.OnGPUs != nil && len(w.OnGPUs) == 0 })
+	return &c
+}
+
+// describeWithWholeQueue is describeCluster with those requests.
+func (r *rivalry) describeWithWholeQueue(victims ...*tenant) *promises.Cluster {
 	c := &promises.Cluster{Now: r.log.stamp}
 	if len(r.tenants) == 0 || r.version() < 0 || r.version() >= len(r.plan.Rules) {
 		return c // the schedule has not begun
@@ -59,7 +71,6 @@ func (r *rivalry) describeCluster(victims ...*tenant) *promises.Cluster {
 	for _, w := range c.Waiting {
 		w.OnGPUs = c.ListWithinHardLimit(w)
 	}
-	c.Waiting = slices.DeleteFunc(c.Waiting, func(w *promises.Work) bool { return w.OnGPUs != nil && len(w.OnGPUs) == 0 })
 	return c
 }
 
@@ -86,12 +97,12 @@ func (r *rivalry) describeRunning(t *tenant) *promises.Work {
 
 func (r *rivalry) describeWaiting(t *tenant) *promises.Work {
 	w, entry := r.describeWork(t), r.placeOf(t).QueueEntry
-	w.Nodes, w.Since = len(t.gang), entry.Rank.Sub(r.history.began)
-	w.Reserved, w.Behind, w.Vacated = entry.ReservedNodes(), entry.Soft, entry.Earmarked
-	w.Draining, w.Keeps = entry.GPUs, entry.Chosen || r.placeOf(t).WasPreempted()
-	if !entry.Passed.IsZero() {
-		w.Passed = entry.Passed.Sub(r.history.began)
-	}
+	ticket := r.placeOf(t).ticket
+	w.Nodes, w.Since, w.Preempted = len(t.gang), ticket.since, ticket.isPreempted
+	r.log.turns.Recall(w)
+
+	w.Reserved, w.Behind = entry.ReservedNodes(), entry.Soft
+	w.Vacated, w.Draining = entry.Earmarked, entry.GPUs
 	for _, m := range t.gang {
 		if p := r.placeOf(m); p.Placement != nil && (entry.Stays || t.host != "") {
 			w.OnHosts = append(w.OnHosts, p.Node)

@@ -47,7 +47,7 @@ type Request struct {
 type Work struct {
 	Name, Account string
 	Request
-	Since          time.Duration // when it started or, if queued, when it got its place in the queue
+	Since          time.Duration // when it started or, if queued, when it joined the queue; a preempted one counts from its create
 	Requeued       time.Duration // when a preemption put it back in its old place in the queue
 	Ends           time.Duration // by its --time; 0 if unknown
 	Job, Spare     bool
@@ -72,8 +72,8 @@ type Work struct {
 	Vacated  []string // the hosts on which containers are preempted for it
 
 	// These describe a queued job among the others of its account.
-	Keeps  bool          // it was preempted or put first, so later jobs do not pass it
-	Passed time.Duration // when another job started while its sweep ran no member; 0 if none did
+	Preempted bool     // that has put it in the queue, so later jobs do not pass it
+	standing  standing // see [Turns.Recall]
 }
 
 func (w *Work) mayUse(h Host) bool { return w.OnHosts == nil || slices.Contains(w.OnHosts, h.Name) }

@@ -15,16 +15,26 @@ const (
 
 // rank returns what orders the queue, as the manual lists it. Lower values come first. The jobs of an account exchange their own ranks.
 func (c *Cluster) rank(w *Work) []float64 {
+	byRank, inTurn := c.listRivals(w)
+	if byRank == nil {
+		return c.ownRank(w)
+	}
+	return c.ownRank(byRank[slices.Index(inTurn, w)])
+}
+
+// listRivals returns a request and the jobs with which it takes turns, sorted by their own ranks and by their turns. Both are nil
+// if it takes no turns.
+func (c *Cluster) listRivals(w *Work) (byRank, inTurn []*Work) {
 	jobs := filter(c.Waiting, func(q *Work) bool { return q.Job && q.Account == w.Account && (q.GPUs > 0) == (w.GPUs > 0) })
 	if !slices.Contains(jobs, w) || !slices.ContainsFunc(jobs, func(q *Work) bool { return q.JobName != w.JobName }) {
-		return c.ownRank(w)
+		return nil, nil
 	}
 	ranks := map[*Work][]float64{}
 	for _, q := range jobs {
 		ranks[q] = c.ownRank(q)
 	}
 	if ranks[w][keepsPlacePart] == firstIf(true) {
-		return ranks[w]
+		return nil, nil
 	}
 
 	hasOldPlace := func(q *Work) bool {
@@ -42,18 +52,34 @@ func (c *Cluster) rank(w *Work) []float64 {
 	for i, q := range rivals {
 		turns[q] = c.turn(q, rivals[:i])
 	}
-	inTurn := slices.SortedStableFunc(slices.Values(rivals), func(a, b *Work) int { return slices.Compare(turns[a], turns[b]) })
-	return ranks[rivals[slices.Index(inTurn, w)]]
+	inTurn = slices.SortedStableFunc(slices.Values(rivals), func(a, b *Work) int { return slices.Compare(turns[a], turns[b]) })
+	return rivals, inTurn
 }
 
 // turn returns what orders the jobs of one account. Earlier are the account's jobs that have better ranks of their own.
 func (c *Cluster) turn(w *Work, earlier []*Work) []float64 {
-	if w.Keeps || len(w.Vacated) > 0 {
-		return []float64{0, firstIf(true), float64(w.Since)}
+	if w.keepsTurn() {
+		return []float64{0, firstIf(true), float64(w.Place())}
 	}
-	members := len(filter(slices.Concat(c.Running, earlier), func(m *Work) bool { return m.JobName == w.JobName }))
-	hasHadTurn := members == 0 && w.Sweeps && w.Nodes <= 1 && w.Passed == 0
-	return []float64{float64(members), firstIf(!hasHadTurn), float64(max(w.Since, w.Passed))}
+
+	members, since := c.countMembers(w, earlier), w.Place()
+	if members == 0 && w.standing.isPassed {
+		since = max(since, w.standing.passed)
+	}
+	return []float64{float64(members), firstIf(!c.hasHadTurn(w, earlier)), float64(since)}
+}
+
+// keepsTurn reports whether no later job of its account may pass a job.
+func (w *Work) keepsTurn() bool { return w.Preempted || len(w.Vacated) > 0 }
+
+// countMembers returns how many members of a request's job run, or are among the earlier requests.
+func (c *Cluster) countMembers(w *Work, earlier []*Work) int {
+	return len(filter(slices.Concat(c.Running, earlier), func(m *Work) bool { return m.JobName == w.JobName }))
+}
+
+// hasHadTurn reports whether a request is the next member of a sweep whose last one has ended, and no other job has passed it since.
+func (c *Cluster) hasHadTurn(w *Work, earlier []*Work) bool {
+	return w.Sweeps && w.Nodes <= 1 && !w.keepsTurn() && !w.standing.isPassed && c.countMembers(w, earlier) == 0
 }
 
 // ownRank returns the rank of a request before its account's jobs take turns.
@@ -67,9 +93,9 @@ func (c *Cluster) ownRank(w *Work) []float64 {
 		return slices.Contains(w.Reserved, h.Name) && c.findRoom(w, h, nil).gpus > 0
 	})
 	if starves {
-		return []float64{firstIf(isCovered), firstIf(keepsPlace), firstIf(true), float64(w.Since)}
+		return []float64{firstIf(isCovered), firstIf(keepsPlace), firstIf(true), float64(w.Place())}
 	}
-	return []float64{firstIf(isCovered), firstIf(keepsPlace), firstIf(false), firstIf(w.GPUs > 0), c.sum(own), float64(w.Since)}
+	return []float64{firstIf(isCovered), firstIf(keepsPlace), firstIf(false), firstIf(w.GPUs > 0), c.sum(own), float64(w.Place())}
 }
 
 func firstIf(condition bool) float64 {

@@ -9,7 +9,7 @@ import (
 	"ddocker/test/promises"
 )
 
-// describe returns the present moment for the judges. Only reservations, earmarks and what turns have left behind come from the ledger.
+// describe returns the present moment for the judges. Only reservations and earmarks come from the ledger, as users are told them.
 func (l *lab) describe() *promises.Cluster {
 	c := &promises.Cluster{Now: l.now}
 	for _, node := range l.nodes {
@@ -39,6 +39,18 @@ func (l *lab) describe() *promises.Cluster {
 			}
 		}
 		c.Waiting = append(c.Waiting, l.describeQueued(t))
+	}
+	return c
+}
+
+// describeWithWholeQueue is [lab.describe] with the waiting tasks that it leaves out.
+func (l *lab) describeWithWholeQueue() *promises.Cluster {
+	c := l.describe()
+	c.Waiting = nil
+	for _, t := range l.tasks {
+		if t.state == waiting {
+			c.Waiting = append(c.Waiting, l.describeQueued(t))
+		}
 	}
 	return c
 }
@@ -85,6 +97,9 @@ func (l *lab) describeQueued(t *task) *promises.Work {
 	if t.isJob() { // a preempted job keeps its place
 		w.Since, w.Requeued = t.submitted, t.since
 	}
+	w.Preempted = t.after != ""
+	l.turns.Recall(w)
+
 	for _, node := range l.nodes {
 		if t.data.isOn(node) && (t.nodes == nil || slices.Contains(t.nodes, node)) {
 			w.OnHosts = append(w.OnHosts, node)
@@ -98,13 +113,6 @@ func (l *lab) describeQueued(t *task) *promises.Work {
 	if entry := l.Placement(t.ids[0]).QueueEntry; entry != nil {
 		w.Reserved, w.Behind = entry.ReservedNodes(), entry.Soft
 		w.Vacated, w.Draining = entry.Earmarked, entry.GPUs
-
-		monday := l.clock().Add(-l.now)
-		w.Keeps = t.after != ""
-		if !entry.Passed.IsZero() {
-			w.Passed = entry.Passed.Sub(monday)
-		}
-		w.Since = max(w.Since, entry.Rank.Sub(monday).Round(step)) // another job of its owner may have used its place
 	}
 	return w
 }

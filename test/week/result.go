@@ -43,6 +43,9 @@ func (l *lab) beginWait(t *task, after ledger.Reason) {
 		t.pushed = map[*task]int{}
 	}
 	t.state, t.since, t.after = waiting, l.now, after
+	if t.ids != nil {
+		l.turns.Join(t.ids[0])
+	}
 	if t.data != nil { // for so long, the leader prefers a copy to a preemption
 		l.looks[l.now+notice] = true
 	}

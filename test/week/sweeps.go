@@ -1,5 +1,7 @@
 package week
 
+import "slices"
+
 // The time of a plan grows with the queue, and only the next members of a sweep can start. So the other members stay
 // in a backlog, from which they enter the ledger with the time of their submit.
 
@@ -30,6 +32,17 @@ func (l *lab) hasEnoughQueued(w *request) bool {
 	return lacking <= 0
 }
 
+// joinSweep tells the judges that a member from the backlog stands behind the queued ones, which may have moved back meanwhile.
+// It was not in the queue then, so the model knows its place only to the step.
+func (l *lab) joinSweep(t *task) {
+	for _, other := range slices.Backward(l.tasks) {
+		if other.state == waiting && other.nodes == nil && other.sweep == t.sweep {
+			l.turns.JoinAt(t.name, l.describeQueued(other).Place().Round(step))
+			return
+		}
+	}
+}
+
 // refill replaces the members that have started.
 func (l *lab) refill() {
 	now, backlog := l.now, l.backlog
@@ -39,6 +52,7 @@ func (l *lab) refill() {
 			l.backlog = append(l.backlog, t)
 			continue
 		}
+		l.joinSweep(t)
 		l.tasks, l.now = append(l.tasks, t), t.submitted
 		t.isBackdated = true
 		l.create(t)

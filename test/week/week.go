@@ -76,6 +76,7 @@ type lab struct {
 	datasets   map[string]*dataset // by name
 	transfers  []transfer
 	overtaking promises.Overtaking
+	turns      promises.Turns
 	unusedNow  [obstacles]int // see [lab.countUnused]
 }
 
@@ -271,7 +272,11 @@ func (l *lab) dispatchNext() {
 		}
 		t := l.named[command.Dispatch.Placement]
 		before := l.describeBeforeStart(t) // the dispatch ends its reservation, and changes whose turn it is
+		whole := l.describeWithWholeQueue()
 		l.applyPlanned(i, command)
+		if !l.Placement(t.ids[0]).Rests() {
+			l.turns.Start(whole, t.ids[0])
+		}
 		l.start(t, before)
 	}
 }
