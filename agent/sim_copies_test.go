@@ -128,6 +128,7 @@ func (s *storage) playCopies() {
 			return
 		}
 
+		// Copies need not be readable until settledWithin after all faults are repaired.
 		s.awaitNone(s.listUnreadable)
 		s.judgeLastCopies()
 		if len(s.outcome.Wrong) > 0 {

@@ -167,7 +167,7 @@ func (b *library) noteFault(f *fault, ends bool) {
 }
 
 // damageCopy changes one copy as a careless administrator might. Versions that share the file suffer too.
-// The caller must hold the lock.
+// The damage always changes a file's size or time, and comes only while nothing runs. The caller must hold the lock.
 func (b *library) damageCopy() {
 	v := oneOf(b.rng, b.versions...)
 	m := oneOf(b.rng, b.listHolders(v.id)...)

@@ -95,6 +95,7 @@ func (b *library) judge() {
 	})
 }
 
+// listUnfinishedJobs returns the jobs that are not done. One counts only if all of its creates were acknowledged.
 func (b *library) listUnfinishedJobs() (wrong []string) {
 	for _, w := range b.workloads {
 		if w.kind == kindPlain || !w.isMade {

@@ -44,6 +44,7 @@ func (w *ward) judgeStart(run *wardRun) {
 		run.local = true // its owner has started the old container on a host that is cut off
 		return
 	}
+	// Two containers of a name may run until the old host is back.
 	if last.isOpen() {
 		g.count("containers that ran twice for a while")
 	}
@@ -135,6 +136,7 @@ func (g *siege) explain(w *ward) (why string) {
 }
 
 // mustRun reports whether nothing but the cluster can have ended the ward's last run. The caller must hold the lock.
+// After a host's removal, one with failover need not run, because a lost container comes back where it was.
 func (w *ward) mustRun() bool {
 	last := w.lastRun()
 	if last == nil || last.exited || last.crashed || last.unsure || w.siege.expelled != nil && w.Failover {

@@ -351,6 +351,7 @@ func (g *siege) hasQuorum(m *simHost) bool {
 }
 
 // wasIsolated reports whether a machine has lacked a quorum so recently that it may not have caught up.
+// A request that it answers then may conflict with one through the quorum. Either may win, since no host knows which was later.
 func (g *siege) wasIsolated(m *simHost) bool {
 	at, was := g.isolated[m]
 	return was && g.now()-at < 2*time.Second

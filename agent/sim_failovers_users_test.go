@@ -327,6 +327,7 @@ func (w *ward) halt() answer {
 }
 
 // exit ends the program, unless its engine would start it again. If the cluster is whole around that time, it must know.
+// A program that ends between a second before a fault and the recovery from it may run again, because the log may lack its end.
 func (w *ward) exit() {
 	g := w.siege
 	var run *wardRun

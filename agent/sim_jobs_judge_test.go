@@ -97,6 +97,7 @@ func (s *simulation) whyForbidden(t *task, i int) string {
 			return fmt.Sprintf("started before %s (%s) had succeeded", before.name, before.describe())
 		}
 	}
+	// A member on a removed machine does not count for its job's limit, because the cluster cannot know that it runs.
 	beside := 0
 	for _, other := range t.of.tasks {
 		if slices.ContainsFunc(other.runs, func(o *run) bool { return o.began <= r.began && r.began < o.ended && !s.isAstray(o, r.began) }) {
@@ -152,6 +153,7 @@ func (s *simulation) undone() (wrong []string) {
 		}
 	})
 	for _, t := range open {
+		// A job need not run if it or a predecessor is shown as lost, or with an engine's error.
 		told := s.tellOf(t)
 		if isExcuse(told) || slices.ContainsFunc(t.predecessors(), func(before *task) bool { return isExcuse(s.tellOf(before)) }) {
 			continue

@@ -21,7 +21,7 @@ const (
 	// leftWithin is how soon leftovers of a crash must be gone.
 	leftWithin = time.Minute
 	// settledWithin is how soon everything unfinished must be gone. That takes longer if a slow
-	// engine may still finish it.
+	// engine may still finish it. Judges that wait with await or awaitNone give this time to all leftovers.
 	settledWithin = 200 * time.Second
 	// agreeFor is how long all machines must then continue to agree. Earlier misunderstandings may
 	// only show now, and an agent may end because its disk was full.

@@ -32,6 +32,7 @@ func hasAny(requests []*span, since time.Duration) bool {
 }
 
 // isRestored reports whether the start of its backup may have given it a second container.
+// Both may then run until all is quiet. Each write must be in one of them, and each write of the backup in both.
 func (t *traveller) isRestored() bool {
 	return slices.ContainsFunc(t.requests, func(w *moveRequest) bool { return w.restores && !w.failed })
 }
@@ -62,6 +63,7 @@ func (t *traveller) whyHalted() string {
 }
 
 // mustRun reports whether it has been started, and nothing since may have ended it for good.
+// It need not run after it has ended by itself or with its machine, or after a restart that was refused.
 func (t *traveller) mustRun() bool {
 	if len(t.trips) == 0 || t.isRestored() {
 		return false
@@ -77,6 +79,7 @@ func (c *caravan) judgeStart(t *traveller, run *trip) {
 			c.wrong("%s runs twice at once, on %s and %s", t.name, other.host.name, run.host.name)
 		}
 	}
+	// At a reboot, Docker starts a container with the policy "always", even a stopped one.
 	if t.Always && c.reboots[run.host] == run.from {
 		moving := len(c.orders) > 0 || slices.ContainsFunc(t.requests, func(w *moveRequest) bool { return !w.failed && !w.seen })
 		if moving && hasAny(t.halts, t.findLastStart()) { // the move carries out the user's stop, which the engine has undone
@@ -106,6 +109,7 @@ func (c *caravan) judgePlace(t *traveller, on *simHost) {
 		return
 	}
 	open := slices.DeleteFunc(slices.Clone(t.requests), func(w *moveRequest) bool { return w.failed || w.seen })
+	// The containers of a drained host may go anywhere, even after "node activate".
 	if slices.ContainsFunc(c.orders, func(o *order) bool {
 		return o.host == from || slices.ContainsFunc(open, func(w *moveRequest) bool { return w.to == o.host.name })
 	}) {
@@ -355,6 +359,8 @@ func (c *caravan) listLeftovers(all []exemplar, away ...exemplar) (wrong []strin
 			if t.Volume == volumeNamed {
 				spare["data-of-"+t.name] += gone
 			} else if t.Volume == volumeAnonymous && (len(t.prunes) > 0 || t.id == "" || t.GPU || t.resized) {
+				// It may have changed its name, and survives a prune. After a recreation it may survive "rm -v" too, because the
+				// asked node removes it and may die first.
 				spare[""] += gone
 			}
 			switch {

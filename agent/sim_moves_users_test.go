@@ -68,7 +68,7 @@ func (u *mover) listOwn() (own []*traveller) {
 type answer uint8
 
 const (
-	answerNone answer = iota // it may take effect at any time
+	answerNone answer = iota // none came, or a server error: it may take effect at any later time
 	answerYes
 	answerNo
 )
@@ -353,6 +353,7 @@ func (u *mover) look(t *traveller) (ended bool) {
 	return m.Stage == protocol.MoveDone || m.Stage == protocol.MoveFailed
 }
 
+// cancel ends whichever move of the container is under way, which need not be the one that the user has last asked for.
 func (u *mover) cancel(t *traveller) {
 	var w *moveRequest
 	var requests int

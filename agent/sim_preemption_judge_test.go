@@ -128,6 +128,7 @@ func (r *rivalry) isNeglected(w *tenant) bool {
 }
 
 // mustBePreempted reports whether a container must be preempted for a waiter, now or as soon as it has been idle long enough.
+// One that its owner has kept need not go for idleness or time.
 func (r *rivalry) mustBePreempted(c *promises.Cluster, t, w *tenant) bool {
 	rules, kept, idles, over := r.plan.Rules[r.version()].inForce(), false, true, true
 	for _, m := range t.gang {
@@ -177,6 +178,7 @@ func (t *tenant) isUntouched() bool {
 }
 
 // wasPreempted reports whether a run has ended under a verdict, or its gang's round has.
+// A job that ends by itself after the verdict may run again, because an earlier agent may have signalled it.
 func (r *rivalry) wasPreempted(t *tenant, i int) bool {
 	next := time.Duration(never)
 	if i+1 < len(t.stays) {

@@ -230,6 +230,7 @@ func (r *rivalry) track(t *tenant, was, now *ledger.Placement) {
 		p.verdicts, p.isPushedOut = append(p.verdicts, v), true
 	case was.IsStopping() && !now.IsStopping():
 		v := p.verdicts[len(p.verdicts)-1]
+		// Once a stop is called off, other containers may get the room that was made for its waiter.
 		if v.to, v.calledOff = r.log.at, holds(now); v.calledOff {
 			p.isPushedOut = false
 			r.count("stops called off")
@@ -350,6 +351,9 @@ func (r *rivalry) isWithinShare(w *tenant, victims []*tenant) bool {
 }
 
 // whyUnjust says why the last entry should not have stopped a container, or returns "".
+//
+// Quotas, times and the number of victims are judged at this decision, by the leader's clock. Each member of a gang must have been
+// idle at some moment between the end of its notice and the decision.
 func (r *rivalry) whyUnjust(t *tenant, victims []*tenant) string {
 	p, rules := r.placeOf(t), r.plan.Rules[r.version()].inForce()
 	v := p.verdicts[len(p.verdicts)-1]
@@ -441,6 +445,7 @@ func (r *rivalry) isInPreemption(w *tenant, v *verdict) bool {
 func (r *rivalry) hasIdled(t *tenant, idle, from, to time.Duration) bool {
 	active := slices.Clone(t.work)
 	for _, s := range r.spells {
+		// An unreadable GPU counts as busy, except for the time between two readings before it is readable again.
 		if s.kind == blind && slices.ContainsFunc(t.stays, func(run *stay) bool { return run.host == s.host && run.overlaps(from, to) }) {
 			active = append(active, span{s.from, s.to - readEvery})
 		}

@@ -164,6 +164,7 @@ func (r *rivalry) hasClaim(c *promises.Cluster, w *promises.Work) bool {
 }
 
 // judgeClaims reports the waiters that have had a claim for longer than notice and grace, and records who has one now.
+// That time does not run during a fault, or for gossipLag after it.
 func (r *rivalry) judgeClaims(c *promises.Cluster) {
 	var within time.Duration
 	for version, drawn := range r.plan.Rules {
@@ -192,6 +193,7 @@ func (r *rivalry) judgeClaims(c *promises.Cluster) {
 
 // judgePromises judges an entry that has granted resources to some containers, or to none.
 func (r *rivalry) judgePromises(index uint64, before *promises.Cluster, granted []*tenant, entry []byte) {
+	// A start may pass the first request during a fault and for gossipLag after it, or if the start of that request has failed.
 	if first := before.First(); first != nil && (runsAlready(entry) || !r.isReady(r.find(first.Name)) || r.wasDisturbed(r.log.at)) {
 		before.Waiting = nil
 	}

@@ -52,6 +52,7 @@ func (d *depot) findLineage(v *stash, name string) *lineage {
 }
 
 // mayBeRemoved reports whether its owner may have removed a volume while no container kept it. The caller must hold the lock.
+// The volume is not judged then.
 func (d *depot) mayBeRemoved(v *stash) bool {
 	return slices.ContainsFunc(v.removals, func(removal *span) bool {
 		return v.restored || len(d.outs) > 0 || !slices.ContainsFunc(d.lodgers, func(l *lodger) bool {
@@ -66,10 +67,12 @@ func (d *depot) judgeStart(l *lodger, run *visit, at *mounted, dir string) bool 
 	if d.mayBeRemoved(at.stash) {
 		return false
 	}
+	// A host's own engine, or a host that has not heard of the restore, may start a container on the replaced volume.
 	if a := run.host.inside(); at.isReplaced() && !run.byEngine && a != nil && a.Log.Applied() >= at.chosenAt {
 		d.wrong("%s starts on %s with %s, which was replaced", l.name, run.host.name, at.line.name)
 	}
 	lost := at.line.listLost(dir)
+	// Writes to a lent directory do not count, and only a host's own engine may start a container there.
 	if real, _ := filepath.EvalSymlinks(dir); run.byEngine && strings.Contains(real, ".lent-") {
 		d.count("starts outside the cluster in a lent directory")
 		return false
@@ -137,6 +140,7 @@ func (d *depot) judgeWriters() {
 		carried := len(homes) > 1 && d.isCarried(n.name)
 		d.change(func() {
 			n.carried = carried || n.carried && (len(homes) > 1 || len(d.hidden) > 0)
+			// While a container moves with its volume, both hosts may have the directory, but containers run in only one.
 			if n.carried {
 				homes = slices.DeleteFunc(homes, func(h homeVolume) bool { return !h.isWritten() })
 			}
@@ -268,6 +272,7 @@ func (d *depot) listUnquiet() (wrong []string) {
 
 // mustRun reports whether a job has yet to reach its end. The caller must hold the lock.
 func (d *depot) mustRun(l *lodger) bool {
+	// A job that a restore has given up need not run.
 	isGivenUp := slices.ContainsFunc(l.stashes, func(v *stash) bool { return slices.Contains(v.givenUp, l.name) || d.mayBeRemoved(v) })
 	if !l.Job || l.made == never || len(l.stops)+len(l.removals) > 0 || isGivenUp {
 		return false

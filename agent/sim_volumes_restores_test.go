@@ -154,7 +154,8 @@ func (u *volumeUser) accept(by *simHost, route string, offer *protocol.VolumeRes
 }
 
 // listPromised returns the files of a volume's restore point, with the records that were written before. A point that the user
-// has not named must be no older than the first acknowledged one. The caller must hold the lock.
+// has not named must be no older than the first acknowledged one: it may be that old, since later ones may be inconsistent.
+// The caller must hold the lock.
 func (d *depot) listPromised(v *stash, point uint64, isNamed bool) map[string]string {
 	files := map[string]string{}
 	for id, seen := range d.points {

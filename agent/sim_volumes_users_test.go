@@ -292,8 +292,8 @@ func (u *volumeUser) move(l *lodger) {
 	u.request(http.MethodPost, movePath(l.name), protocol.MoveRequest{Host: oneOf(u.rng, "", oneOf(u.rng, u.machines...).name), Start: !l.Job && u.rng.IntN(3) == 0}, nil)
 }
 
-// startOutside starts a container with the engine of its host. It spares those whose GPU another container may have got, and
-// those that are being moved: the manual leaves both to the person who does so.
+// startOutside starts a container with the engine of its host. It spares jobs, containers whose GPU another may have got, and
+// those that are being moved: the cluster cannot refuse such a start, and the manual leaves it to the person who does so.
 func (u *volumeUser) startOutside(l *lodger) {
 	for _, e := range u.depot.listContainers(l.name) {
 		if p := e.host.placement(l.name); l.Job || l.Size == sizeGPU || p == nil || p.IsMigrating() || p.Container != e.ID {
