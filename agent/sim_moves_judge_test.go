@@ -2,7 +2,9 @@ package agent
 
 import (
 	"archive/tar"
+	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -247,6 +249,34 @@ func TestTheJudgeLetsADrainTakeOnlyTheVolumeOfAStoppedContainer(t *testing.T) {
 	}
 }
 
+func TestTheJudgeOfMovesLooksBeforeItFetchesAVolume(t *testing.T) {
+	t.Parallel()
+	defer forgiveRaft()
+	inWorldAlone(t, 0, func(t *testing.T, w *world) {
+		c := newCaravan(newSimulation(w, drawMoves(1)))
+		c.found()
+		u := c.newMover(0)
+		box := u.addTraveller(kit{Volume: volumeNamed, Rests: true})
+		other := c.machines[(slices.Index(c.machines, box.host)+1)%len(c.machines)]
+		c.change(func() { c.orders = []*order{{box.host, never}} })
+		u.request(http.MethodPost, "/ddocker/volumes/data-of-"+box.name+"/move", protocol.VolumeMoveRequest{Host: other.name}, nil)
+		c.eventually("the volume is away", func() bool { return len(c.listDrainedAway(c.listCopies(nil))) == 1 })
+
+		c.must(other.engine().VolumeCreate(c.soon(), volume.CreateOptions{Name: "stray"}))
+		c.judge()
+		if len(c.listDrainedAway(c.listCopies(nil))) == 0 {
+			t.Error("the judge has fetched the volume, although another one was left over")
+		}
+
+		c.outcome.Wrong = nil
+		c.must(nil, other.engine().VolumeRemove(c.soon(), "stray", false))
+		c.judge()
+		if len(c.outcome.Wrong) > 0 {
+			t.Errorf("the judge objects to a volume that is away: %q", c.outcome.Wrong)
+		}
+	})
+}
+
 // listDrainedAway returns those of the containers whose volume a drain has taken to another host.
 func (c *caravan) listDrainedAway(all []exemplar) (away []exemplar) {
 	for _, e := range all {
@@ -264,15 +294,20 @@ func (c *caravan) listDrainedAway(all []exemplar) (away []exemplar) {
 	return away
 }
 
-// fetchVolumes lets owners read from containers whose volume is away. That must bring the volume back, or the engine would refuse
-// to show any of the container's files. It returns what is wrong if the next look finds the same.
+// fetchVolumes lets owners copy a file into the volumes that are away, since a read leaves a volume where it is. That must bring
+// the volume back, or the engine would refuse to show any of the container's files. It returns what is wrong if the next look
+// finds the same.
 func (c *caravan) fetchVolumes(away []exemplar) (wrong []string) {
 	for _, t := range c.travellers {
 		for _, e := range copiesOf(t, away) {
 			c.count("volumes fetched back after a drain")
-			_, err := e.host.dockerOf(t.owner).ContainerStatPath(c.soon(), e.ID, inVolume)
-			c.note(-1, "read %v, whose volume is away: %v", e, err)
-			wrong = append(wrong, fmt.Sprintf("a read of %v does not bring its volume back: %v", e, err))
+			var packed bytes.Buffer
+			out := tar.NewWriter(&packed)
+			c.must(nil, errors.Join(out.WriteHeader(&tar.Header{Name: "fetched", Mode: 0o644}), out.Close()))
+
+			err := e.host.dockerOf(t.owner).CopyToContainer(c.soon(), e.ID, inVolume, &packed, container.CopyToContainerOptions{})
+			c.note(-1, "copy into %v, whose volume is away: %v", e, err)
+			wrong = append(wrong, fmt.Sprintf("a copy into %v does not bring its volume back: %v", e, err))
 		}
 	}
 	return wrong
