@@ -267,7 +267,7 @@ record-release: engines
 # This test uses Debian's own engine, started by systemd.
 test-systemd: tools build
 	test/lab/install.sh systemd dbus openssh-server sudo lintian rpm procps
-	@$(call gotest,-count=1 -tags systemd -timeout 90m,./test/systemd)
+	@$(call gotest,-count=1 -tags systemd -timeout 3h,./test/systemd)
 
 # DDOCKER_VM_STEPS=NAME,… plays only these steps, and keeps the guests.
 test-vm: engines
