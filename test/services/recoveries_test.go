@@ -36,6 +36,8 @@ func TestFourRecoveriesOfADatabase(t *testing.T) {
 		{"deploy", b.deploy}, {"a deleted file", b.deleteFile}, {"a dropped table", b.dropTable}, {"a dead host", b.loseHost}, {"the host returns", b.goBack},
 	} {
 		if !t.Run(chapter.name, chapter.play) {
+			said, _ := b.alice.try(t, "docker logs --tail 30 bank-db-1")
+			t.Logf("the database wrote:\n%s", said)
 			return
 		}
 	}

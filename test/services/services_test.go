@@ -164,11 +164,17 @@ func (s *shop) remove(t *testing.T) {
 	s.alice.follow(t, "ddocker volume rm shop_data")
 	s.alice.follow(t, "docker compose up -d")
 	s.alice.await(t, "docker compose exec -T redis redis-cli dbsize", `^0\n$`)
+	s.alice.await(t, "ddocker backup shop-redis-1 now", "") // or it is a matter of timing whether this container leaves a backup
 	s.alice.want(t, "docker compose down -v", "")
 
 	s.alice.follow(t, "ddocker volume restore ") // by the backup's ID, which sorts first
 	s.alice.follow(t, "ddocker start --from-backup shop-redis-1")
 	s.alice.want(t, "docker compose up -d", "")
+	s.wantOrder(t, "second")
+
+	// The container that h3 had has left a backup too. Its ID sorts before the name.
+	s.alice.follow(t, "ddocker start --from-backup ", "--from-backup", "--from-backup --yes")
+	s.alice.want(t, "docker rm $(docker ps -aq --filter name=shop-redis-1-replaced)", "")
 	s.wantOrder(t, "second")
 	s.wantReplicas(t)
 	s.alice.follow(t, "ddocker backup shop-redis-1 off", " off", " off --yes")

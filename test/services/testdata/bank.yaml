@@ -11,6 +11,8 @@ services:
       - -ec
       - |
         [ -e /data/pg ] || initdb --no-sync --no-locale --waldir /wal/pg --wal-segsize 1
+        # Below an init, the server's process ID varies. The load may get the one that a backup's lock file names.
+        rm -f /data/pg/postmaster.pid
         # The load: up to fifty commits a second, from the moment that the table exists.
         while sleep 1; do
           echo 'insert into payments select coalesce(max(n), 0) + 1, random() from payments \watch 0.02' | psql -q || true
