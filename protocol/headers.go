@@ -43,6 +43,9 @@ const HeaderDataWarning = "Ddocker-Data-Warning"
 // HeaderDatasetVersion comes with files of a dataset, and has their NAME@VERSION.
 const HeaderDatasetVersion = "Ddocker-Dataset-Version"
 
+// HeaderDatasetRemoved comes with them if a later version has been removed, and has the highest such number.
+const HeaderDatasetRemoved = "Ddocker-Dataset-Removed"
+
 // HeaderDamaged is "true" with an archive from a backup that lacks damaged files. [HeaderWarning] names them.
 const HeaderDamaged = "Ddocker-Damaged"
 

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -39,6 +40,9 @@ func (a *Datasets) chooseVersion(w http.ResponseWriter, c *fleet.Call) (*ledger.
 		w.Header().Set(protocol.HeaderDatasetOwner, d.Owner)
 	}
 	w.Header().Set(protocol.HeaderDatasetVersion, d.Ref().String())
+	if removed := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) int { return l.HighestRemoved(d.Name) }); removed > d.Number {
+		w.Header().Set(protocol.HeaderDatasetRemoved, strconv.Itoa(removed))
+	}
 	if warning := a.WarnOfLaterVersions(c, d); warning != "" && ref.Version == 0 {
 		wire.Warn(w.Header(), warning)
 	}

@@ -140,6 +140,24 @@ func TestOtherUsersReadADatasetButDoNotChangeIt(t *testing.T) {
 	})
 }
 
+func TestFilesComeWithTheNumberOfARemovedLaterVersion(t *testing.T) {
+	apitest.InWorld(t, 1, func(w *apitest.World) {
+		h := w.Hosts[0]
+		h.AddDataset("rows", "carol", map[string]string{"a": "first"})
+		h.AddDataset("rows", "carol", map[string]string{"b": "second"})
+		w.As("carol", ledger.Member)
+		findRemoved := func() string {
+			return h.Want(http.StatusOK, "first", wire.Get, pathRows+"@1/archive", "").Header.Get(protocol.HeaderDatasetRemoved)
+		}
+
+		before := findRemoved()
+		h.Want(http.StatusOK, `["rows@2"]`, wire.Del, pathRows+"@2", "")
+		if after := findRemoved(); before != "" || after != "2" {
+			t.Errorf("the header is %q before the removal, and %q after it", before, after)
+		}
+	})
+}
+
 func TestAVolumeOnAFullHostBecomesADatasetElsewhere(t *testing.T) {
 	apitest.InWorld(t, 2, func(w *apitest.World) {
 		h, home := w.Hosts[0], w.Hosts[1]

@@ -83,6 +83,14 @@ func (l *Ledger) HighestNumber(name string) (highest int) {
 	return highest
 }
 
+// HighestRemoved returns the highest number of a removed version of a name that still has versions, or 0.
+func (l *Ledger) HighestRemoved(name string) (highest int) {
+	for _, d := range l.versions.byName[name] {
+		highest = max(highest, d.Highest)
+	}
+	return highest
+}
+
 // retireNumber keeps the numbers up to r from being used again. Below level 32, that ends with the name's last version.
 func (l *Ledger) retireNumber(r RetiredNumber) {
 	if others := l.versions.byName[r.Name]; len(others) > 0 {

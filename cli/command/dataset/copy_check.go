@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/containerd/errdefs"
@@ -58,7 +59,8 @@ func (o *download) checkDestination(ctx context.Context, cluster *apiclient.Conn
 	if err := cluster.Get(ctx, protocol.PathDatasets, url.Values{"name": {protocol.DatasetRef{Owner: ref.Owner, Name: ref.Name}.String()}}, &versions); err != nil {
 		return err
 	}
-	newest := ref.Version
+	removed, _ := strconv.Atoi(answer.Get(protocol.HeaderDatasetRemoved)) // 0 without the header
+	newest := max(ref.Version, removed)
 	for _, d := range versions {
 		newest = max(newest, d.Version)
 	}

@@ -108,6 +108,9 @@ func TestCopyNeitherMixesNorOverwritesVersions(t *testing.T) {
 	g.HandleFunc("GET /ddocker/datasets/{ref}/archive", func(w http.ResponseWriter, r *http.Request) {
 		ref, out := r.PathValue("ref"), tar.NewWriter(w)
 		w.Header().Set(protocol.HeaderDatasetVersion, ref)
+		if versions["fit@5"] == nil {
+			w.Header().Set(protocol.HeaderDatasetRemoved, "5")
+		}
 		names := []string{"model"}
 		if r.FormValue("path") == "/." {
 			names = versions[ref]
@@ -145,6 +148,10 @@ func TestCopyNeitherMixesNorOverwritesVersions(t *testing.T) {
 	require.NoError(t, os.WriteFile(".ddocker-fetch-0a1b2c3d", nil, 0o666))
 	g.Types(t, "dataset cp fit@5 .").Wants(t, 0, "")
 	g.Types(t, "dataset cp fit@5 .").Wants(t, 0, "")
+
+	// No gap in the numbers shows that the newest version was removed.
+	delete(versions, "fit@5")
+	g.Types(t, "dataset cp fit@3 .").Wants(t, 1, "", "nothing was copied", `may be from another version ("steps")`)
 }
 
 func TestRemoveAsksAboutSeveralVersions(t *testing.T) {
