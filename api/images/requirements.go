@@ -44,7 +44,7 @@ func (a *Images) FindRequirements(ctx context.Context, use ImageUse) ([]sched.Re
 	inside, err := a.readClues(ctx, use.ID)
 	if err != nil {
 		return nil, wire.Refusef(http.StatusServiceUnavailable, "cannot tell which GPU driver image %s needs: %v. "+
-			"Try again, or skip this check with -e NVIDIA_DISABLE_REQUIRE=1", use.Name, err)
+			"Try again, or create the container with -e NVIDIA_DISABLE_REQUIRE=1, which skips this check", use.Name, err)
 	}
 	clues.PyTorch, clues.Steps = inside.PyTorch, inside.Steps
 
