@@ -104,3 +104,41 @@ func TestAnAdoptedVolumeIsRestoredBesideItsNamesake(t *testing.T) {
 		s.wantOn(backupHost, "home--kim")
 	})
 }
+
+func TestNoEmptyVolumeTakesTheNameOfOneOnASilentHost(t *testing.T) {
+	withStoreroom(t, func(t *testing.T, s storeroom) {
+		mount := func(user, name, source string) error {
+			_, err := s.entry.dockerOf(user).ContainerCreate(s.soon(), &container.Config{Image: busybox},
+				&container.HostConfig{Binds: []string{source + ":/data"}}, nil, nil, name)
+			return err
+		}
+		s.storeOutside(s.far, "results")
+		time.Sleep(2 * time.Minute)
+		s.split(s.far)
+		time.Sleep(sweptWithin)
+
+		s.wantError(mount("", "db", "home"), "n3 is unreachable (only n3 will do: volume home is there)")
+		_, err := s.entry.dockerOf("").VolumeCreate(s.soon(), volume.CreateOptions{Name: "home"})
+		s.wantError(err, "host n3 does not answer")
+		s.wantError(s.entry.dockerOf("").VolumeRemove(s.soon(), "home", false), "host n3 does not answer")
+		s.wantError(s.chownVolume("to=kim&names=home"), "host n3 does not answer")
+		s.wantError(mount("kim", "nb", "home"), "would be new and empty")
+		s.must(mount("", "other", "other"))
+		if o := s.object("home"); o != nil {
+			t.Fatalf("a volume of %q has taken the name", o.Owner)
+		}
+
+		s.net.Heal()
+		time.Sleep(sweptWithin)
+		if is, err := s.entry.dockerOf("").VolumeInspect(s.soon(), "home"); is.Labels["of"] != "n3" {
+			t.Errorf("the name leads to a volume with the labels %v: %v", is.Labels, err)
+		}
+
+		// The name is free again when the host has lost the volume.
+		s.must(s.far.engine().VolumeRemove(s.soon(), "home", false))
+		time.Sleep(2 * time.Minute)
+		s.split(s.far)
+		time.Sleep(sweptWithin)
+		s.must(mount("", "db", "home"))
+	})
+}

@@ -35,6 +35,9 @@ func (a *Cluster) addUnmanaged(ctx context.Context, plan *chownPlan, f objects.F
 	if plan.Kind == ledger.Network && slices.Contains(wire.Predefined, f.Name) {
 		return "", wire.Invalid("network %s is part of every host, and cannot have an owner", f.Name)
 	}
+	if err := a.KeepActive(ctx, f.Node); err != nil {
+		return "", wire.Refusef(http.StatusServiceUnavailable, "%s %s: %s", plan.Kind, f.Name, err)
+	}
 	earlier, isPlanned := plan.Found[f.Name]
 	isNamesake := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.IsNamesake(plan.Kind, f.Name, f.Node) })
 	if !isNamesake && (!isPlanned || earlier.Node == f.Node) {

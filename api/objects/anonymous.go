@@ -3,7 +3,6 @@ package objects
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -47,7 +46,7 @@ func (a *Objects) CheckAbsent(ctx context.Context, name string) error {
 		return nil
 	}
 	for _, one := range a.Hosts.Each(ctx, pathOf(ledger.Volume, name), nil) {
-		if refused, ok := errors.AsType[*wire.StatusError](one.Err); one.Err != nil && (!ok || refused.Status != http.StatusNotFound) {
+		if isUnanswered(one) {
 			return &wire.StatusError{Status: http.StatusServiceUnavailable, Message: fmt.Sprintf(
 				`volume %s may be on host %s, which does not answer: see "ddocker nodes", and try again`, name, one.Name)}
 		}

@@ -83,8 +83,7 @@ func (a *Objects) OptionVolume(ctx context.Context, user string, name ledger.Vol
 	return a.VolumeToCreate(ctx, fleet.Caller{Name: user, Role: ledger.Member}, name), false
 }
 
-// isUnmanaged reports whether a host has a volume of the name that the ledger does not know. Only the hosts that answer can
-// tell, so the name of such a volume on a silent host counts as free.
+// isUnmanaged reports whether a host has a volume of the name that the ledger does not know.
 func (a *Objects) isUnmanaged(ctx context.Context, name ledger.VolumeName) bool {
 	f, err := a.FindObject(ctx, ledger.Volume, string(name))
 	return err == nil && f.Object == nil || wire.IsInvalid(err) // the latter if several hosts have one

@@ -109,18 +109,8 @@ func noSuch(kind ledger.Kind, ref string) string {
 	return "get " + ref + ": no such volume"
 }
 
-// hidden reports whether a bare name does not lead to a node's network or volume, because the cluster's object of that name
-// has another home, was removed, or is lost.
-func (a *Objects) hidden(kind ledger.Kind, name, node string) (hidden bool) {
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		o := l.Object(kind, name)
-		if shown, travels := showTravelling(l, o, name, node); kind == ledger.Volume && travels {
-			hidden = !shown
-			return
-		}
-		hidden = o != nil && o.Home != node || o == nil && (l.LeftOn(kind, name, node) || kind == ledger.Volume && l.VolumeRecord(name).Is(ledger.Lost))
-	})
-	return hidden
+func (a *Objects) hidden(kind ledger.Kind, name, node string) bool {
+	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.IsHiddenOn(kind, name, node) })
 }
 
 // checkAnswers returns an error if the node on which the object is cannot be asked.

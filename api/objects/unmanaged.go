@@ -3,6 +3,8 @@ package objects
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -18,21 +20,24 @@ import (
 // Only the engines know the networks and volumes that were created with plain docker. Several hosts may have one of the same
 // name, and HOST/NAME selects among them.
 
-// isUnmanagedOn reports whether a network or volume that a node's engine lists is not the cluster's.
 func (a *Objects) isUnmanagedOn(kind ledger.Kind, name, node string) bool {
-	var isKnown, isNamesake bool
-	a.Cfg.Log.View(func(l *ledger.Ledger) {
-		isKnown, isNamesake = l.Object(kind, name) != nil, l.IsNamesake(kind, name, node)
-	})
-	return isNamesake || !isKnown && !a.hidden(kind, name, node)
+	return ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.IsUnmanagedOn(kind, name, node) })
 }
 
-// FindUnmanaged returns the unmanaged networks or volumes with a name or ID on the hosts that answer.
+// FindUnmanaged returns the unmanaged networks or volumes with a name or ID. For a host that does not answer, it goes by the
+// volumes that the host has reported.
 func (a *Objects) FindUnmanaged(ctx context.Context, kind ledger.Kind, ref string) (list []Found) {
 	if !wire.Reference.MatchString(ref) && (kind != ledger.Network || !fleet.NetworkName(ref)) {
 		return nil
 	}
 	for _, one := range a.Hosts.Each(ctx, pathOf(kind, ref), nil) {
+		if kind == ledger.Volume && isUnanswered(one) {
+			if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.HasReportedVolume(one.ID, ref) }) {
+				list = append(list, Found{Node: one.ID, ID: ref, Name: ref})
+			}
+			continue
+		}
+
 		var is struct{ ID, Name string }
 		if one.Err != nil || json.Unmarshal(one.Body, &is) != nil || !a.isUnmanagedOn(kind, is.Name, one.ID) {
 			continue
@@ -43,6 +48,12 @@ func (a *Objects) FindUnmanaged(ctx context.Context, kind ledger.Kind, ref strin
 		list = append(list, Found{Node: one.ID, ID: is.ID, Name: is.Name})
 	}
 	return list
+}
+
+// isUnanswered reports whether a host has said neither that it has an object, nor that it lacks it.
+func isUnanswered(one fleet.Answer) bool {
+	refused, ok := errors.AsType[*wire.StatusError](one.Err)
+	return one.Err != nil && (!ok || refused.Status != http.StatusNotFound)
 }
 
 // askObject finds an object that the ledger does not know. If several hosts have one, it takes this node's, or refuses the name.
@@ -94,12 +105,6 @@ func (a *Objects) CheckUnambiguous(c *fleet.Call, kind ledger.Kind, typed string
 	choices := a.FindUnmanaged(c.Context(), kind, typed)
 	if f.Object != nil { // a name such as db may begin the ID of another network
 		choices = append(slices.DeleteFunc(choices, func(other Found) bool { return other.Name != typed }), f)
-		for _, name := range f.Object.Namesakes { // a host that does not answer may still have its volume
-			n := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) *ledger.Node { return l.NodeNamed(name) })
-			if n != nil && a.checkAnswers(c.Context(), kind, typed, n.Node) != nil {
-				choices = append(choices, Found{Node: n.Node})
-			}
-		}
 	}
 	if len(choices) > 1 {
 		return a.refuseAmbiguous(kind, typed, choices)

@@ -290,9 +290,11 @@ func (a *Objects) planVolumeRemoval(c *fleet.Call) (plan protocol.Plan, err erro
 
 	switch o := c.Volume.Object; {
 	case c.Volume.Is(ledger.Lost):
+	case o == nil:
+		return plan, a.checkAnswers(c.Context(), ledger.Volume, c.Ref, f.Node)
 	case a.IsMachineSilent(f.Node):
 		plan.Warn(fmt.Sprintf("host %s does not answer, so volume %s can only be given up: its files stay there under another name", host, volume.Name))
-	case o != nil && ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return len(l.LiveUsersOf(o)) > 0 }):
+	case ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return len(l.LiveUsersOf(o)) > 0 }):
 		plan.Warn(fmt.Sprintf(`the removal is refused while a container mounts volume %s: see "ddocker ps -a --filter volume=%[1]s"`, volume.Name))
 	}
 	return plan, nil

@@ -81,6 +81,7 @@ type Command struct {
 	Mute      *Mute              `json:"mute,omitempty"`
 
 	ReportNamesake *ReportNamesake `json:"reportNamesake,omitempty"`
+	ReportVolumes  *ReportVolumes  `json:"reportVolumes,omitempty"`
 	ReportDisk     *ReportDisk     `json:"reportDisk,omitempty"`
 
 	AddDataset    *AddDataset    `json:"addDataset,omitempty"`

@@ -58,6 +58,7 @@ var rights = []struct {
 	{"a cannot collect an output", Command{FailOutput: &FailOutput{Node: "a"}}, true, false},
 	{"a has remounted a container", Command{ReportRemount: &ReportRemount{Node: "a"}}, true, false},
 	{"a has a full disk", Command{ReportDisk: &ReportDisk{Node: "a"}}, true, false},
+	{"a has volumes", Command{ReportVolumes: &ReportVolumes{Node: "a"}}, true, false},
 	{"a has a namesake", Command{ReportNamesake: &ReportNamesake{Node: "a"}}, true, false},
 	{"a has removed what was left", Command{Sweep: &Sweep{Node: "a"}}, true, false},
 	{"restore points are extracted", Command{ExtractPoints: &ExtractPoints{}}, true, true},

@@ -325,6 +325,10 @@ func drawNode(t *rapid.T) Command {
 		value := rapid.SampledFrom([]string{"", "a", "b"}).Draw(t, "zone")
 		return Command{LabelNode: &LabelNode{Node: node, Labels: map[string]string{"zone": value}}}
 	}
+	if rapid.Bool().Draw(t, "volumes") {
+		names := rapid.SampledFrom([][]string{nil, {"old"}, {"db", "old"}}).Draw(t, "names")
+		return Command{ReportVolumes: &ReportVolumes{Node: node, Names: names}}
+	}
 	if rapid.Bool().Draw(t, "disk") {
 		shortage := rapid.SampledFrom([]protocol.DiskShortage{"", protocol.ShortOfSpace, protocol.ShortOfInodes}).Draw(t, "shortage")
 		return Command{ReportDisk: &ReportDisk{Node: node, Shortage: shortage}}

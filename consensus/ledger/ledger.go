@@ -134,6 +134,8 @@ type Node struct {
 	Storage Storage
 	// Survey is nil until the node has sent one.
 	Survey *Survey
+	// UnmanagedVolumes has the names of its last [ReportVolumes]. Replaced, never modified.
+	UnmanagedVolumes []string
 	// FullDisk is nil while the node has room.
 	FullDisk *FullDisk
 	// diskFreed is the leader's time when the node last reported that it has room again.

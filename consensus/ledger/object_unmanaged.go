@@ -31,6 +31,66 @@ func (l *Ledger) reportNamesake(c *ReportNamesake) Result {
 	return Result{}
 }
 
+// ReportVolumes lists a node's named, unmanaged volumes. While the node does not answer, that keeps empty volumes from taking
+// their names. Only the node sends it.
+type ReportVolumes struct {
+	Node  string   `json:"node"`
+	Names []string `json:"names,omitempty"`
+}
+
+// MaxReportedVolumes limits [ReportVolumes.Names].
+const MaxReportedVolumes = 1024
+
+func (l *Ledger) reportVolumes(c *ReportVolumes) Result {
+	old := l.nodes[c.Node]
+	if old == nil {
+		return refuse(Unknown, "node %s is not in the cluster", c.Node)
+	}
+	n := *old
+	n.UnmanagedVolumes = c.Names
+	l.putNode(&n)
+	return Result{}
+}
+
+// IsUnmanagedOn reports whether a network or volume that a node's engine lists is not the cluster's.
+func (l *Ledger) IsUnmanagedOn(kind Kind, name, node string) bool {
+	return l.IsNamesake(kind, name, node) || l.Object(kind, name) == nil && !l.IsHiddenOn(kind, name, node)
+}
+
+// IsHiddenOn reports whether a bare name does not lead to a node's network or volume, because the cluster's object of that name
+// has another home, was removed, or is lost.
+func (l *Ledger) IsHiddenOn(kind Kind, name, node string) bool {
+	o := l.Object(kind, name)
+	if shown, travels := l.showTravelling(o, name, node); kind == Volume && travels {
+		return !shown
+	}
+	if o != nil {
+		return o.Home != node
+	}
+	return l.LeftOn(kind, name, node) || kind == Volume && l.VolumeRecord(name).Is(Lost)
+}
+
+// showTravelling reports whether a move has a volume on two hosts, and whether this node's is shown: that beside the container
+// that clients see. O is the cluster's volume of that name, or nil.
+func (l *Ledger) showTravelling(o *Object, name, node string) (shown, travels bool) {
+	for _, p := range l.Migrating() {
+		if p.HasReached(MigrationSwitched) && !p.IsRestoring() && (node == p.Source() || node == p.Target()) &&
+			slices.ContainsFunc(p.Migration.Volumes, func(v MountedVolume) bool { return v.Name == name }) {
+			return p.IsMade() == (node == p.Target()), true
+		}
+	}
+	return false, o == nil && l.HasRemnantOf(name, node)
+}
+
+// HasReportedVolume reports whether a node had an unmanaged volume of this name when it last said so.
+func (l *Ledger) HasReportedVolume(node, name string) bool {
+	n := l.nodes[node]
+	if n == nil || !l.IsUnmanagedOn(Volume, name, node) {
+		return false
+	}
+	return slices.Contains(n.UnmanagedVolumes, name) || l.hasReportedNamesake(n, []objectKey{{Volume, name}})
+}
+
 // IsAdoptedVolume reports whether the object is a named volume from outside the cluster that moves like the cluster's own.
 func (l *Ledger) IsAdoptedVolume(o *Object) bool {
 	// In old logs, a volume from outside the cluster stayed on its host.

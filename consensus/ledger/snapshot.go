@@ -88,6 +88,8 @@ type nodeRecord struct {
 
 	DrainReason string       `json:"drainReason,omitempty"`
 	DrainedGPUs []DrainedGPU `json:"drainedGPUs,omitempty"`
+
+	UnmanagedVolumes []string `json:"unmanagedVolumes,omitempty"`
 }
 
 // Snapshot returns the present state. It copies pointers to the records, not the records
@@ -130,7 +132,7 @@ func (s Snapshot) WriteTo(w io.Writer) (int64, error) {
 	for _, n := range s.nodes {
 		err = errors.Join(err, out.Encode(nodeRecord{
 			n.Register, n.Observed, n.evicted, n.Drained, n.Labels, n.Vote, n.revision, n.Storage, n.Survey,
-			n.Evacuation, n.FullDisk, n.diskFreed, n.EngineDown, n.DrainReason, n.DrainedGPUs,
+			n.Evacuation, n.FullDisk, n.diskFreed, n.EngineDown, n.DrainReason, n.DrainedGPUs, n.UnmanagedVolumes,
 		}))
 	}
 	for _, p := range s.placements {

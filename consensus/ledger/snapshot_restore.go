@@ -158,6 +158,7 @@ func (l *Ledger) readNode(in *json.Decoder) error {
 	n.Storage, n.Survey, n.Evacuation = r.Storage, r.Survey, r.Evacuation
 	n.FullDisk, n.diskFreed, n.EngineDown = r.FullDisk, r.DiskFreed, r.EngineDown
 	n.DrainReason, n.DrainedGPUs = r.DrainReason, r.DrainedGPUs
+	n.UnmanagedVolumes = r.UnmanagedVolumes
 	l.putNode(&n)
 	l.setHoldings(n.Node, sortHoldings(r.Observed.Images))
 	l.nodes[n.Node].revision = r.Revision

@@ -107,6 +107,7 @@ var verbs = []verbRow{
 	verb[AbortTransfer]{apply: (*Ledger).abortTransfer, from: itsNodeIfAny[AbortTransfer]},
 	verb[AllowFollow]{apply: (*Ledger).allowFollow, from: anyNode[AllowFollow], needsID: true},
 	verb[ReportNamesake]{apply: (*Ledger).reportNamesake, from: itsNode[ReportNamesake], needsID: true},
+	verb[ReportVolumes]{apply: (*Ledger).reportVolumes, from: itsNode[ReportVolumes], needsID: true},
 	verb[ReportDisk]{apply: (*Ledger).reportDisk, from: itsNode[ReportDisk], needsID: true},
 	verb[ReportRemount]{apply: (*Ledger).reportRemount, from: itsNode[ReportRemount], needsID: true},
 	verb[Recode]{apply: (*Ledger).recode, from: anyNode[Recode], needsID: true},

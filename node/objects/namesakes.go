@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"time"
 
 	"ddocker/consensus/ledger"
 	"ddocker/machine/engine"
@@ -44,6 +46,47 @@ func (n *Objects) ReportNamesakes(ctx context.Context) error {
 			return err
 		}
 	}
+	return nil
+}
+
+// ReportVolumes tells the ledger the names of this engine's unmanaged volumes, if they have changed. Most events cause a
+// reconciliation, so it asks the engine less often than that.
+func (n *Objects) ReportVolumes(ctx context.Context) error {
+	if time.Since(n.volumesReported) < host.ReconcileEvery/2 {
+		return nil
+	}
+	if err := n.Preparing.Acquire(ctx); err != nil { // a placeholder begins as an ordinary volume
+		return err
+	}
+	defer n.Preparing.Release()
+	listed, isComplete, err := n.Cfg.Engine.ListVolumes(ctx)
+	if err != nil {
+		return err
+	}
+
+	var known, names []string
+	n.Cfg.Log.View(func(l *ledger.Ledger) {
+		if self := l.Node(n.Cfg.ID); self != nil {
+			known = self.UnmanagedVolumes
+		}
+		names = slices.Collect(maps.Keys(listed))
+		if !isComplete {
+			names = append(names, known...)
+		}
+		names = slices.DeleteFunc(names, func(name string) bool {
+			return engine.AnonymousName.MatchString(name) || !l.IsUnmanagedOn(ledger.Volume, name, n.Cfg.ID)
+		})
+	})
+	slices.Sort(names)
+	names = slices.Compact(names)
+	names = names[:min(len(names), ledger.MaxReportedVolumes)]
+
+	if !slices.Equal(names, known) {
+		if _, err := n.Record(ledger.Command{ReportVolumes: &ledger.ReportVolumes{Node: n.Cfg.ID, Names: names}}); err != nil {
+			return err
+		}
+	}
+	n.volumesReported = time.Now()
 	return nil
 }
 

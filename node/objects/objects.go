@@ -4,6 +4,7 @@ package objects
 
 import (
 	"sync/atomic"
+	"time"
 
 	"ddocker/consensus/ledger"
 	"ddocker/node/host"
@@ -24,10 +25,12 @@ type Objects struct {
 	inventoried atomic.Bool
 
 	// networkMismatches has the placements that name other networks than their containers are on, by ID. Like
-	// imagesListed, it belongs to the loop that reconciles.
+	// the next two, it belongs to the loop that reconciles.
 	networkMismatches map[string]host.Mismatch
 	// imagesListed is the engine's storage when its images were last listed: see [Objects.SettleLostImages].
 	imagesListed ledger.Storage
+	// volumesReported is when [Objects.ReportVolumes] last compared the ledger with the engine.
+	volumesReported time.Time
 }
 
 // New returns the Objects of a host.
