@@ -113,17 +113,20 @@ func TestNoEmptyVolumeTakesTheNameOfOneOnASilentHost(t *testing.T) {
 			return err
 		}
 		s.storeOutside(s.far, "results")
+		_, err := s.far.engine().VolumeCreate(s.soon(), volume.CreateOptions{Name: "vscode"})
+		s.must(err)
 		time.Sleep(2 * time.Minute)
 		s.split(s.far)
 		time.Sleep(sweptWithin)
 
 		s.wantError(mount("", "db", "home"), "n3 is unreachable (only n3 will do: volume home is there)")
-		_, err := s.entry.dockerOf("").VolumeCreate(s.soon(), volume.CreateOptions{Name: "home"})
+		_, err = s.entry.dockerOf("").VolumeCreate(s.soon(), volume.CreateOptions{Name: "home"})
 		s.wantError(err, "host n3 does not answer")
 		s.wantError(s.entry.dockerOf("").VolumeRemove(s.soon(), "home", false), "host n3 does not answer")
 		s.wantError(s.chownVolume("to=kim&names=home"), "host n3 does not answer")
 		s.wantError(mount("kim", "nb", "home"), "would be new and empty")
 		s.must(mount("", "other", "other"))
+		s.must(mount("", "editor", "vscode")) // a cache
 		if o := s.object("home"); o != nil {
 			t.Fatalf("a volume of %q has taken the name", o.Owner)
 		}
@@ -134,9 +137,8 @@ func TestNoEmptyVolumeTakesTheNameOfOneOnASilentHost(t *testing.T) {
 			t.Errorf("the name leads to a volume with the labels %v: %v", is.Labels, err)
 		}
 
-		// The name is free again when the host has lost the volume.
-		s.must(s.far.engine().VolumeRemove(s.soon(), "home", false))
-		time.Sleep(2 * time.Minute)
+		// The name is free at once after a removal.
+		s.must(s.entry.dockerOf("").VolumeRemove(s.soon(), "home", false))
 		s.split(s.far)
 		time.Sleep(sweptWithin)
 		s.must(mount("", "db", "home"))

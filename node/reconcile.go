@@ -183,7 +183,7 @@ func (n *Node) Reconcile(ctx context.Context) error {
 	n.Runners.CorrectList(list)
 	n.Creator.SettleDevices(ctx, placed, list)
 	n.sweepFiles(ctx, stock.Files, list)
-	return cmp.Or(n.Creator.SettlePins(ctx, list), n.Objects.ReportNamesakes(ctx), n.Objects.ReportVolumes(ctx), lostErr, surveyErr, strayErr)
+	return cmp.Or(n.Creator.SettlePins(ctx, list), n.Objects.ReportNamesakes(ctx), n.Objects.ReportVolumesIfDue(ctx), lostErr, surveyErr, strayErr)
 }
 
 // planAbsent returns the steps that free what displaced containers hold which the engine no longer has.

@@ -101,6 +101,8 @@ type Node interface {
 	RemoveLeftover(ctx context.Context, kind ledger.Kind, name string) error
 	// ReportNamesakes tells the ledger which unmanaged volumes of this node have the names of adopted volumes.
 	ReportNamesakes(ctx context.Context) error
+	// ReportVolumes tells the ledger the names of this node's unmanaged volumes.
+	ReportVolumes(ctx context.Context) error
 	// RenameUnmanagedVolume gives a new name to a volume that no container mounts.
 	RenameUnmanagedVolume(ctx context.Context, name, to string) error
 }

@@ -3,6 +3,7 @@ package local
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 
@@ -16,7 +17,7 @@ const (
 	// PathClear makes a node's engine remove what is left of a network or a volume that was removed
 	// from the cluster.
 	PathClear = "/ddocker/local/clear"
-	// PathNamesakes makes a node report its namesakes of volumes now.
+	// PathNamesakes makes a node report its unmanaged volumes, and the namesakes among them, now.
 	PathNamesakes = "/ddocker/local/namesakes"
 	// PathRenameVolume gives the unmanaged volume "name" the name "to".
 	PathRenameVolume = "/ddocker/local/rename-volume"
@@ -63,7 +64,7 @@ func (l *Local) clearUp(w http.ResponseWriter, r *http.Request) {
 
 func (l *Local) reportNamesakes(w http.ResponseWriter, r *http.Request) {
 	l.catchUp(r.Context(), r.URL.Query().Get(wire.QueryIndex))
-	if err := l.Cfg.Node.ReportNamesakes(r.Context()); err != nil {
+	if err := errors.Join(l.Cfg.Node.ReportNamesakes(r.Context()), l.Cfg.Node.ReportVolumes(r.Context())); err != nil {
 		wire.FailWith(w, err)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/containerd/errdefs"
 
 	"ddocker/api/fleet"
+	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 )
 
@@ -24,7 +25,7 @@ func (p *restorePlan) avoidTakenNames(from ledger.Point, node string) error {
 		isTaken := err == nil && !facts.IsPlaceholder
 		if !isTaken && from.Of.Backup.FoundOf != "" {
 			_, err := p.a.objects.FindObject(ctx, ledger.Volume, name)
-			isTaken = err == nil
+			isTaken = err == nil || wire.IsInvalid(err) // the latter if several hosts have one
 		}
 		if !isTaken {
 			return nil

@@ -297,7 +297,7 @@ func (a *Objects) removeObject(w http.ResponseWriter, c *fleet.Call, kind ledger
 	if err != nil {
 		return err
 	}
-	if kind == ledger.Volume && f.Object == nil && a.OwnerOfObject(kind, f.ID) != "" {
+	if kind == ledger.Volume && f.Object == nil && !engine.AnonymousName.MatchString(f.ID) {
 		a.RefreshNamesakes(c.Context())
 	}
 	if kind == ledger.Volume { // only a refusal has a body

@@ -160,7 +160,7 @@ func (a *Objects) ListUnmanagedVolumes(ctx context.Context) (refs []string) {
 	return refs
 }
 
-// RefreshNamesakes makes the hosts report their namesakes of volumes before the caller's next command. A host that misses
+// RefreshNamesakes makes the hosts report their unmanaged volumes before the caller's next command. A host that misses
 // this request reports them within a minute.
 func (a *Objects) RefreshNamesakes(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, clearTimeout)

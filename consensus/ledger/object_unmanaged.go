@@ -82,10 +82,11 @@ func (l *Ledger) showTravelling(o *Object, name, node string) (shown, travels bo
 	return false, o == nil && l.HasRemnantOf(name, node)
 }
 
-// HasReportedVolume reports whether a node had an unmanaged volume of this name when it last said so.
+// HasReportedVolume reports whether a node had an unmanaged volume of this name when it last said so. A cache does not
+// count, because an empty one will do.
 func (l *Ledger) HasReportedVolume(node, name string) bool {
 	n := l.nodes[node]
-	if n == nil || !l.IsUnmanagedOn(Volume, name, node) {
+	if n == nil || l.IsCache(name) || !l.IsUnmanagedOn(Volume, name, node) {
 		return false
 	}
 	return slices.Contains(n.UnmanagedVolumes, name) || l.hasReportedNamesake(n, []objectKey{{Volume, name}})

@@ -49,12 +49,20 @@ func (n *Objects) ReportNamesakes(ctx context.Context) error {
 	return nil
 }
 
-// ReportVolumes tells the ledger the names of this engine's unmanaged volumes, if they have changed. Most events cause a
-// reconciliation, so it asks the engine less often than that.
-func (n *Objects) ReportVolumes(ctx context.Context) error {
+// ReportVolumesIfDue is [Objects.ReportVolumes] for the loop that reconciles, which most events wake.
+func (n *Objects) ReportVolumesIfDue(ctx context.Context) error {
 	if time.Since(n.volumesReported) < host.ReconcileEvery/2 {
 		return nil
 	}
+	if err := n.ReportVolumes(ctx); err != nil {
+		return err
+	}
+	n.volumesReported = time.Now()
+	return nil
+}
+
+// ReportVolumes tells the ledger the names of this engine's unmanaged volumes, if they have changed.
+func (n *Objects) ReportVolumes(ctx context.Context) error {
 	if err := n.Preparing.Acquire(ctx); err != nil { // a placeholder begins as an ordinary volume
 		return err
 	}
@@ -82,12 +90,9 @@ func (n *Objects) ReportVolumes(ctx context.Context) error {
 	names = names[:min(len(names), ledger.MaxReportedVolumes)]
 
 	if !slices.Equal(names, known) {
-		if _, err := n.Record(ledger.Command{ReportVolumes: &ledger.ReportVolumes{Node: n.Cfg.ID, Names: names}}); err != nil {
-			return err
-		}
+		_, err = n.Record(ledger.Command{ReportVolumes: &ledger.ReportVolumes{Node: n.Cfg.ID, Names: names}})
 	}
-	n.volumesReported = time.Now()
-	return nil
+	return err
 }
 
 // checkNoUnmanagedUser keeps the empty volume of an unmanaged container from becoming the placeholder of o. That container

@@ -29,7 +29,7 @@ type Objects struct {
 	networkMismatches map[string]host.Mismatch
 	// imagesListed is the engine's storage when its images were last listed: see [Objects.SettleLostImages].
 	imagesListed ledger.Storage
-	// volumesReported is when [Objects.ReportVolumes] last compared the ledger with the engine.
+	// volumesReported is when [Objects.ReportVolumesIfDue] last compared the ledger with the engine.
 	volumesReported time.Time
 }
 
