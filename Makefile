@@ -49,8 +49,6 @@ SLOW    := $(addprefix ddocker/,agent api api/images/blackbox consensus machine/
   machine/engine/enginetest test/bench test/house test/lab test/mutants test/sim test/soak)
 # Tests that measure time. They run alone.
 TIMED   := ^TestTimedScripts$$
-# End-to-end tests with large layers. Only test-lab and test-lab-race run them, because CI has no time for them.
-LARGE   := ^TestACommitEqualsTheEngines$$|^TestADeadAgentLeavesNothingOfALargeCommitOrCopy$$|^TestALayerWithGzipTravelsAsItIs$$
 # The main job: what a cluster's users do all day.
 MAIN    := ^TestScripts$$/^(manual|day|seed|docker|images|users|leader)$$
 # Packages that need root for every test.
@@ -61,8 +59,8 @@ SERIAL  := ddocker $(addprefix ddocker/,sched settings api/notices/notice node/q
 TAGS    := engines clients web release metrics doctor faults systemd editors sshd vm wine firstday training services jupyterhub moves shares manual
 # errcheck and shellcheck read only the lines that are newer than this commit.
 LINT_BASE := a3245096
-# What .ci/run runs: test-timed alone, then three lanes. The first mostly computes, and is nice. The others mostly wait for engines.
-CI_SUITES := test-timed -- test test-slow check sim -- test-e2e -- test-contract test-web-short
+# What .ci/run runs: test alone, then two lanes. No more fits into 40 minutes on two cores.
+CI_SUITES := test -- test-slow -- check
 # What "make test-all" runs. The race detector's suites and test-plain have all tests of test, test-slow and test-lab.
 # These run alone. A guest of test-vm without a core to itself misses the agent's deadlines.
 ALONE     := test-timed test-vm test-bench
@@ -96,11 +94,8 @@ gotest = $(GOTEST) $(1) $(2) | $(call progress,$(2))
 LESS_GC := env GOGC=400
 export GOFLAGS += -trimpath -gcflags=all=-dwarf=false '-toolexec=$(LESS_GC)'
 # Without inlining, the compiler needs a third less time. Tests spend most of theirs in the libraries, which keep it.
-# The simulator keeps it too, so that the command that it prints after a failure builds the same program.
 ifdef DDOCKER_NO_INLINING
-ifneq ($(MAKECMDGOALS),sim)
 GOFLAGS += '-gcflags=ddocker/...=-dwarf=false -l'
-endif
 endif
 
 .PHONY: build clients tools engines quick test-packages test-all test-status ci test-lab test-race-short $(filter-out --,$(SUITES) $(CI_SUITES)) \
@@ -143,7 +138,7 @@ test-packages:
 
 # with-engine.sh gives the tests of single packages a real engine. With CI set, a test without its
 # engine fails instead of being skipped.
-test test-slow test-plain test-race test-race-short test-lab test-e2e test-contract test-lab-race test-timed: export CI := 1
+test test-slow test-plain test-race test-race-short test-lab test-lab-race test-timed: export CI := 1
 test test-slow test-plain: override DDOCKER_ENGINES := installed
 # The main job mostly waits, so it runs beside the packages, which are nice. The program is compiled first, or both
 # would compile it. The pipe between them carries nothing: unlike &, it passes Ctrl-C to both and fails if either fails.
@@ -152,9 +147,9 @@ test: FAST = $$(go list ./... | grep -vxFf <(printf '%s\n' $(SLOW) $(LABS)))
 test-plain: FAST = $(SERIAL) ddocker/test/lab ddocker/doctor ddocker/cli ddocker/machine/...
 test test-plain: tools
 	nice -n 5 go build -o /dev/null .
-	@{ $(if $(WITHOUT_MAIN),,$(GOTEST) -count=1 -run '$(MAIN)' ./test/e2e >&3 3>&- |) \
+	@{ $(GOTEST) -count=1 -run '$(MAIN)' ./test/e2e >&3 3>&- | \
 	  test/lab/with-engine.sh nice -n 5 $(LESS_GC) $(GOTEST) -count=1 -cpu 1 -p $$(($$(nproc) + 2)) $(FAST) 3>&-; \
-	} 3>&1 | $(call progress,$(if $(WITHOUT_MAIN),,./test/e2e) $(FAST))
+	} 3>&1 | $(call progress,./test/e2e $(FAST))
 
 # sim and check run the tests that this skips.
 test-slow: tools
@@ -171,8 +166,6 @@ test-status:
 ci: export RAPID_SEED := 1
 # CI starts with an empty build cache.
 ci: export DDOCKER_NO_INLINING := 1
-# test-e2e has the main job, on both engines.
-ci: export WITHOUT_MAIN := 1
 ci:
 	@test/suites.sh $(CI_SUITES)
 
@@ -186,13 +179,8 @@ test-race: engines
 test-race-short:
 	@nice -n 5 $(call gotest,-count=1 -short -race -cpu 1 -skip '$(STEPS)',./agent)
 
-# CI runs the two halves of test-lab beside each other.
-test-lab: LAB_TESTS := ./test/e2e ./test/docker
-test-e2e: LAB_TESTS := ./test/e2e
-test-e2e: SKIPPED := |$(LARGE)
-test-contract: LAB_TESTS := ./test/docker
-test-lab test-e2e test-contract: engines
-	@$(call gotest,-count=1 -p 1 -skip '$(TIMED)$(SKIPPED)',$(LAB_TESTS))
+test-lab: engines
+	@$(call gotest,-count=1 -p 1 -skip '$(TIMED)',./test/e2e ./test/docker)
 
 test-lab-race: engines
 	@$(call gotest,-count=1 -race -timeout 2h -skip '$(TIMED)',./test/e2e ./test/docker)
@@ -246,8 +234,7 @@ bin/prometheus:
 test-metrics: engines build bin/prometheus
 	@$(call gotest,-count=1 -tags metrics,./test/metrics)
 
-test-web-short: export PLAYS := ^the overview answers|^the form (explains|takes)|^a container shows|^the address
-test-web test-web-short: engines build
+test-web: engines build
 	test/web/build.sh bin/web
 	@$(call gotest,-count=1 -tags web,./test/web)
 

@@ -15,7 +15,7 @@ concurrency:
 jobs:
   ci:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 65
     # The tests expect Debian 12's engine as the oldest one. The lab starts engines, which need privileges, the machine's
     # control groups, and a directory that is no overlay.
     container:
@@ -39,5 +39,3 @@ jobs:
           name: logs
           path: |
             bin/logs
-            bin/sim/*.trace
-            bin/web/failed-*.png

@@ -6,8 +6,7 @@
 #   build.sh DIR
 #
 # It takes some minutes on two cores. It does nothing if DIR already has these versions. It
-# installs nothing on the machine. With DDOCKER_NO_INLINING set, the build is quicker, and the
-# programs are no fair baseline for measurements. A later call without it builds them again.
+# installs nothing on the machine.
 set -euo pipefail
 
 moby=v2.0.0-beta.24 # the engine 29.8
@@ -18,15 +17,7 @@ versions="moby $moby, containerd $containerd, runc $runc with seccomp"
 [ $# = 1 ] || { sed -n '2,/^set/s/^# \{0,1\}//p' "$0"; exit 2; }
 mkdir -p "$1"
 dir=$(realpath "$1")
-is_built() { [ "$(cat "$dir/versions" 2>/dev/null)" = "$versions" ]; }
-if is_built; then exit; fi
-gcflags=(-gcflags=all=-dwarf=false)
-if [ -n "${DDOCKER_NO_INLINING-}" ]; then
-  versions+=", without inlining"
-  if is_built; then exit; fi
-  # The standard library is shared with other builds, and compression has the busiest loops.
-  gcflags=('-gcflags=all=-dwarf=false -l' -gcflags={std,github.com/klauspost/...}=-dwarf=false)
-fi
+if [ "$(cat "$dir/versions" 2>/dev/null)" = "$versions" ]; then exit; fi
 echo "build: $versions: this takes some minutes" >&2
 
 # program NAME MODULE PACKAGE TAGS LDFLAGS: build a program in the module cache, outside this
@@ -34,7 +25,7 @@ echo "build: $versions: this takes some minutes" >&2
 program() {
   local source
   source=$(go -C / mod download -json "$2" | sed -n 's/^\t"Dir": "\(.*\)",$/\1/p')
-  GOGC=400 GOWORK=off GOFLAGS=-mod=mod go -C "$source" build -trimpath "${gcflags[@]}" -tags "$4" -ldflags "-s -w $5" -o "$dir/$1" "$3"
+  GOGC=400 GOWORK=off GOFLAGS=-mod=mod go -C "$source" build -trimpath -gcflags=all=-dwarf=false -tags "$4" -ldflags "-s -w $5" -o "$dir/$1" "$3"
 }
 
 static="netgo osusergo static_build"
