@@ -91,7 +91,7 @@ func (b *bench) copyData(ctx context.Context, d *dataLab) error {
 // startWithData compares containers with and without the dataset, on a host that has it.
 func (b *bench) startWithData(ctx context.Context, d *dataLab) error {
 	var took [2]sample
-	entry, configs := d.agents[0], [2]*container.Config{dataReader(d.to), sleeper(d.to)}
+	entry, configs := d.agents[0], [2]*container.Config{d.reader(d.to), sleeper(d.to)}
 	for round := range b.size(3*b.n, 1) {
 		for _, i := range []int{round % 2, 1 - round%2} {
 			err := timed(&took[i], func() error {
@@ -119,7 +119,7 @@ func (b *bench) sweepOverData(ctx context.Context, d *dataLab) error {
 	all, least := sample{unit: "%"}, sample{unit: "%"}
 	for range b.few() {
 		err := d.ddocker(ctx, "submit", "--no-code", "--name", "sweep", "--gpus", "1", "--each", fmt.Sprint("i=1..", members), "--env", "I={i}",
-			"--data", dataMount, busybox, "sh", "-c", fmt.Sprint("test -s /data/0/0 && sleep ", seconds))
+			"--data", d.mount(), busybox, "sh", "-c", fmt.Sprint("test -s /data/0/0 && sleep ", seconds))
 		if err := errors.Join(err, d.ddocker(ctx, "jobs", "wait", "sweep")); err != nil {
 			return err
 		}

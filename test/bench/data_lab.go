@@ -20,8 +20,7 @@ import (
 )
 
 const (
-	dataName  = "bench"
-	dataMount = dataName + ":/data"
+	dataName = "bench"
 	// dataSettings leave most of this machine's disk to a large dataset.
 	dataSettings = `{"type": {"1": [1, 1, ""]}, "buffer": {"cpu": 0, "mem": 0, "disk": 1}}`
 )
@@ -32,6 +31,7 @@ type dataLab struct {
 	*mover
 	laptop       *lab.Host // has no agent; see logIn
 	source, home string    // directories
+	dataset      string    // what root calls it
 }
 
 // dataCosts has times, and the peak memory of the client and of the agent that has used most.
@@ -41,9 +41,11 @@ func newDataCosts() *dataCosts {
 	return &dataCosts{client: sample{unit: "MB"}, agents: sample{unit: "MB"}}
 }
 
-func dataReader(host string) *container.Config {
+func (d *dataLab) mount() string { return d.dataset + ":/data" }
+
+func (d *dataLab) reader(host string) *container.Config {
 	config := sleeper(host)
-	config.Labels[protocol.LabelData] = dataMount
+	config.Labels[protocol.LabelData] = d.mount()
 	return config
 }
 
@@ -59,7 +61,7 @@ func (b *bench) newDataLab(ctx context.Context, l *lab.Lab, hosts int, rate stri
 		return nil, err
 	}
 	home, err := os.MkdirTemp(b.dir, "laptop")
-	d := &dataLab{mover: b.newMover(c), home: home, source: filepath.Join(home, "data")}
+	d := &dataLab{mover: b.newMover(c), home: home, source: filepath.Join(home, "data"), dataset: dataName}
 	d.from, d.to = c.agents[0].name, c.agents[1].name
 	for _, a := range c.agents {
 		err = errors.Join(err, c.limitLink(ctx, a.name, rate))
@@ -67,9 +69,9 @@ func (b *bench) newDataLab(ctx context.Context, l *lab.Lab, hosts int, rate stri
 	return d, errors.Join(err, d.drainReceivers(ctx))
 }
 
-// logIn makes the next host of the lab a user's laptop.
+// logIn makes the next host of the lab the laptop of a user, who will own the dataset.
 func (d *dataLab) logIn(ctx context.Context) error {
-	d.laptop = d.lab.Host(len(d.agents) + 1)
+	d.laptop, d.dataset = d.lab.Host(len(d.agents)+1), "alice/"+dataName
 	return errors.Join(d.limitLink(ctx, d.laptop.Name(), "1gbit"), d.ddocker(ctx, "user", "add", "alice", "-o", d.home+"/login.tar"),
 		d.on(ctx, d.laptop.Name(), `env -u DDOCKER_HOST HOME="$1" ddocker login "$1/login.tar"`, d.home))
 }
@@ -102,7 +104,7 @@ func (d *dataLab) listCopies(host string) []string {
 
 // reset removes the dataset, and waits until its files are gone.
 func (d *dataLab) reset(ctx context.Context) error {
-	if err := errors.Join(d.ddocker(ctx, "dataset", "rm", "--force", dataName), d.drainReceivers(ctx)); err != nil {
+	if err := errors.Join(d.ddocker(ctx, "dataset", "rm", "--force", d.dataset), d.drainReceivers(ctx)); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, movePatience)
@@ -172,7 +174,7 @@ func (d *dataLab) copyTo(ctx context.Context, n int, costs *dataCosts) error {
 		if err := d.changeNode(ctx, host, "activate"); err != nil {
 			return err
 		}
-		made, err := d.agents[0].ContainerCreate(ctx, dataReader(host), nil, nil, nil, "")
+		made, err := d.agents[0].ContainerCreate(ctx, d.reader(host), nil, nil, nil, "")
 		if err != nil {
 			return err
 		}
