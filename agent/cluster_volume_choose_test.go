@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
 
 	"ddocker/internal/crash"
@@ -56,6 +57,50 @@ func TestACreateThatARestoreOvertakesDoesNotGetTheReplacedVolume(t *testing.T) {
 		})
 		_, err := s.entry.dockerOf("kim").ContainerCreate(s.soon(), &container.Config{Image: busybox}, &container.HostConfig{Binds: []string{"home:/home"}}, nil, nil, "late")
 		s.wantError(err, "has just been replaced")
+	})
+}
+
+func TestACreateThatARestoreOvertakesKeepsThePlaceholderInItsRequest(t *testing.T) {
+	withStoreroom(t, func(t *testing.T, s storeroom) {
+		s.store("home", "")
+		s.must(s.aboutHome("kim", http.MethodPost, protocol.PathVolumeBackup, "every=1h", nil))
+		s.copyHome()
+
+		making, restored, checked := make(chan struct{}), make(chan struct{}), make(chan struct{})
+		s.setOnStep(func(h *member, step crash.Step) {
+			switch step {
+			case crash.CreateBegun:
+				s.split(s.far)
+			case crash.CreateMaking:
+				close(making)
+				<-restored
+			case crash.CreateMade:
+				if is, err := h.inside().files.IsPlaceholder(s.soon(), "home"); !is {
+					t.Errorf("the engine has made an empty volume in place of the placeholder: %v", err)
+				}
+				close(checked)
+			}
+		})
+		go func() {
+			config := &container.Config{Image: busybox, Env: []string{"constraint:node==" + s.entry.name}}
+			// The client's patience ends first, and the create goes on without it.
+			_, _ = s.entry.dockerOf("kim").ContainerCreate(s.soon(), config, &container.HostConfig{Binds: []string{"home:/data"}}, nil, nil, "late")
+		}()
+
+		<-making
+		s.eventually("the restore has overtaken the create", func() bool {
+			_, _ = s.choose("kim", "name=home") // it is refused until the host is dead, and then waits for the create
+			return s.entry.placement("late").NeedsRemount()
+		})
+		time.Sleep(sweptWithin)
+		close(restored)
+		<-checked
+
+		s.setOnStep(nil)
+		s.eventually("the placeholder is removed", func() bool {
+			_, err := s.entry.engine().VolumeInspect(s.soon(), "home")
+			return errdefs.IsNotFound(err)
+		})
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"ddocker/consensus/ledger"
@@ -227,7 +228,9 @@ func (n *Objects) removePlaceholder(ctx context.Context, name string) (is bool, 
 	}
 	p, err := n.Cfg.Files.FindPlaceholder(ctx, name)
 	isUsed := ledger.See(n.Cfg.Log, func(l *ledger.Ledger) bool {
-		return l.UsedOn(&ledger.Object{Kind: ledger.Volume, Name: name}, n.Cfg.ID)
+		// A create that a restore has overtaken still has the replaced name in its request.
+		mayMount := func(user *ledger.Placement) bool { return user.NeedsRemount() && user.Remount.Volumes[name] != "" }
+		return l.UsedOn(&ledger.Object{Kind: ledger.Volume, Name: name}, n.Cfg.ID) || slices.ContainsFunc(l.Live(n.Cfg.ID), mayMount)
 	})
 	if p != nil && p.IsBare() && !isUsed {
 		_, err = n.Cfg.Engine.RemoveVolume(ctx, name)
