@@ -38,7 +38,7 @@ type ReportVolumes struct {
 	Names []string `json:"names,omitempty"`
 }
 
-// MaxReportedVolumes limits [ReportVolumes.Names].
+// MaxReportedVolumes limits [ReportVolumes.Names], which are the first in the order of the alphabet.
 const MaxReportedVolumes = 1024
 
 func (l *Ledger) reportVolumes(c *ReportVolumes) Result {
@@ -82,14 +82,15 @@ func (l *Ledger) showTravelling(o *Object, name, node string) (shown, travels bo
 	return false, o == nil && l.HasRemnantOf(name, node)
 }
 
-// HasReportedVolume reports whether a node had an unmanaged volume of this name when it last said so. A cache does not
-// count, because an empty one will do.
+// HasReportedVolume reports whether a node had an unmanaged volume of this name when it last said so, or may have had one beyond
+// the end of a full report. A cache does not count, because an empty one will do.
 func (l *Ledger) HasReportedVolume(node, name string) bool {
 	n := l.nodes[node]
 	if n == nil || l.IsCache(name) || !l.IsUnmanagedOn(Volume, name, node) {
 		return false
 	}
-	return slices.Contains(n.UnmanagedVolumes, name) || l.hasReportedNamesake(n, []objectKey{{Volume, name}})
+	at, isListed := slices.BinarySearch(n.UnmanagedVolumes, name)
+	return isListed || at == MaxReportedVolumes || l.hasReportedNamesake(n, []objectKey{{Volume, name}})
 }
 
 // IsAdoptedVolume reports whether the object is a named volume from outside the cluster that moves like the cluster's own.

@@ -63,10 +63,10 @@ func (n *Objects) ReportVolumesIfDue(ctx context.Context) error {
 
 // ReportVolumes tells the ledger the names of this engine's unmanaged volumes, if they have changed.
 func (n *Objects) ReportVolumes(ctx context.Context) error {
-	if err := n.Preparing.Acquire(ctx); err != nil { // a placeholder begins as an ordinary volume
+	if err := n.reporting.Acquire(ctx); err != nil {
 		return err
 	}
-	defer n.Preparing.Release()
+	defer n.reporting.Release()
 	listed, isComplete, err := n.Cfg.Engine.ListVolumes(ctx)
 	if err != nil {
 		return err

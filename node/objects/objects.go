@@ -20,6 +20,9 @@ type Objects struct {
 	Preparing host.Mutex
 	nameless  nameless
 
+	// reporting keeps an older list of volumes from replacing a newer one in the ledger. Creates do not wait for it.
+	reporting host.Mutex
+
 	// inventoried says that this life of the agent has compared the ledger with an inventory of the engine, and
 	// has seen no reason since to do it again.
 	inventoried atomic.Bool
@@ -35,5 +38,5 @@ type Objects struct {
 
 // New returns the Objects of a host.
 func New(h *host.Host, n *networks.Networks) *Objects {
-	return &Objects{Host: h, Networks: n, Preparing: make(host.Mutex, 1)}
+	return &Objects{Host: h, Networks: n, Preparing: make(host.Mutex, 1), reporting: make(host.Mutex, 1)}
 }

@@ -1,0 +1,25 @@
+package ledger
+
+import (
+	"fmt"
+	"testing"
+)
+
+func TestNamesBeyondAFullReportOfVolumesCountAsTaken(t *testing.T) {
+	l := newBackedUpCluster(t)
+	var names []string
+	for i := range MaxReportedVolumes {
+		names = append(names, fmt.Sprintf("m%04d", i))
+	}
+	l.do(Command{ReportVolumes: &ReportVolumes{Node: "a", Names: names}})
+	l.do(Command{ReportVolumes: &ReportVolumes{Node: "b", Names: names[1:]}})
+
+	for name, want := range map[string]bool{"data": false, "m0007": true, "m0007-old": false, "work": true} {
+		if got := l.HasReportedVolume("a", name); got != want {
+			t.Errorf("%s counts as taken: %t", name, got)
+		}
+	}
+	if l.HasReportedVolume("b", "work") {
+		t.Error("a name counts as taken although the report has room for it")
+	}
+}
