@@ -19,7 +19,8 @@ const (
 	helloTimeout    = time.Second             // a request that any node answers from memory
 	rpcTimeout      = 2 * time.Second         // raft's own reads and writes on a stream
 	transferTimeout = 1500 * time.Millisecond // transferring leadership while stopping
-	stopTimeout     = time.Second             // waiting for raft's goroutines to end
+	stopTimeout     = time.Second             // writing a last snapshot
+	shutdownTimeout = 5 * time.Second         // waiting for raft's goroutines to end, also on a busy machine
 	changeTimeout   = 5 * time.Second         // one change of raft's configuration
 	stallTimeout    = 10 * time.Second        // after which a leader that commits nothing gives up
 	leaderTimeout   = 1500 * time.Millisecond // of silence, after which raft gives up on a leader: see takeOver

@@ -131,7 +131,7 @@ func (c *Consensus) stop(r *raft.Raft) error {
 	shutdown := r.Shutdown()
 	c.streams.hangUp() // raft's pending requests fail now instead of timing out
 	close(c.patientStore.ended)
-	if err := await(context.Background(), stopTimeout, func() raft.Future { return shutdown }); err != nil {
+	if err := await(context.Background(), shutdownTimeout, func() raft.Future { return shutdown }); err != nil {
 		return fmt.Errorf("stop raft: %w", err)
 	}
 	return c.stores.close()
