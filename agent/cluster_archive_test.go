@@ -168,6 +168,25 @@ func TestAMemberReturnsWithTheDiskOfItsArchive(t *testing.T) {
 	})
 }
 
+func TestAnArchivedMemberGetsItsNameBackIfItsMoveFailsWhileItsHostIsDown(t *testing.T) {
+	withTraining(t, 3, func(w *world, h *member, id string) {
+		w.exit("train", 3)
+		h.wantArchived(id)
+
+		crashed := h.crashAt(crash.MigrateAside, 1)
+		w.t.Log("the answer, which the crash may cut off:", h.send(w.soon(), "", http.MethodPost, protocol.FillPath(protocol.PathMove, "train"), strings.NewReader("{}"), nil))
+		<-crashed
+		time.Sleep(2 * time.Minute)
+		h.start(archivesAll)
+		time.Sleep(2 * time.Minute)
+
+		h.wantArchived(id)
+		if name := must(h.inside().engine.ContainersByID(w.soon(), id))[0].Name; name != "train" {
+			w.t.Errorf("the archive calls the member %s", name)
+		}
+	})
+}
+
 func TestAnArchivedMemberGetsItsNameBackAfterACrashInAResize(t *testing.T) {
 	withTraining(t, 1, func(w *world, h *member, id string) {
 		w.exit("train", 3)

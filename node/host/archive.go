@@ -30,8 +30,9 @@ func (n *Host) AddArchived(ctx context.Context, placed []*ledger.Placement, list
 	}
 
 	var wanted []string
+	aside := n.Cfg.Archive.FindByName(isAsideName)
 	n.Cfg.Log.View(func(l *ledger.Ledger) {
-		placed = append(placed, n.findHalfRecreated(l, placed, list)...)
+		placed = append(placed, n.findInterrupted(l, placed, list, aside)...)
 		placed, wanted = n.findAwake(l, placed, members)
 	})
 	for _, c := range list {
@@ -61,8 +62,9 @@ func (n *Host) AddArchived(ctx context.Context, placed []*ledger.Placement, list
 	return placed, list, nil
 }
 
-// findHalfRecreated returns the dormant placements that have a second container in the engine, as after a crash in a resize.
-func (n *Host) findHalfRecreated(l *ledger.Ledger, live []*ledger.Placement, list []engine.Container) (found []*ledger.Placement) {
+// findInterrupted returns the dormant placements that a crash in a move or a resize has left with a second container in the
+// engine, or with a member that is set aside.
+func (n *Host) findInterrupted(l *ledger.Ledger, live []*ledger.Placement, list []engine.Container, aside []string) (found []*ledger.Placement) {
 	isKnown := map[string]bool{}
 	for _, p := range live {
 		isKnown[p.ID] = true
@@ -73,6 +75,11 @@ func (n *Host) findHalfRecreated(l *ledger.Ledger, live []*ledger.Placement, lis
 			continue
 		}
 		if p := l.Placement(c.Placement); p.IsDormant() && p.Node == n.Cfg.ID && p.Container != c.ID {
+			found, isKnown[p.ID] = append(found, p), true
+		}
+	}
+	for _, id := range aside {
+		if p := l.PlacementOf(id); p.IsDormant() && p.Node == n.Cfg.ID && !isKnown[p.ID] {
 			found, isKnown[p.ID] = append(found, p), true
 		}
 	}

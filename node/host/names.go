@@ -2,6 +2,7 @@ package host
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"ddocker/consensus/ledger"
@@ -11,6 +12,12 @@ import (
 // AsideName is the old container's name in the meantime.
 func AsideName(p *ledger.Placement, container string) string {
 	return ledger.Short(container) + "." + p.Name
+}
+
+// isAsideName reports whether a container has an [AsideName].
+func isAsideName(container, name string) bool {
+	rest, hasID := strings.CutPrefix(name, ledger.Short(container))
+	return hasID && strings.HasPrefix(rest, ".")
 }
 
 // NameWithHost returns the name of a container or volume of this host whose own name has gone to its successor.

@@ -113,6 +113,24 @@ func (a *Archive) IDs(ctx context.Context) ([]string, error) {
 	return slices.Collect(maps.Keys(a.index.members)), nil
 }
 
+// FindByName returns the sorted IDs of the members whose names match. It reads no record, so it may miss some until the first
+// [Archive.Sweep].
+func (a *Archive) FindByName(matches func(id, name string) bool) (ids []string) {
+	if a == nil {
+		return nil
+	}
+
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for id, e := range a.index.members {
+		if e != nil && matches(id, e.name) {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
 // open finds the members, unless that has been done.
 func (a *Archive) open(ctx context.Context) error {
 	if a.path() != "" {
