@@ -3,6 +3,7 @@ package archive
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"time"
 
@@ -62,6 +63,9 @@ func (a *Archive) sendLog(w http.ResponseWriter, c *call) error {
 	}
 
 	damage := a.verifyFrom(c.Context(), m, within(partLog), from)
+	if _, hasChanged := errors.AsType[*refusal](damage); hasChanged {
+		return damage
+	}
 	if !logs.Reads(m.LogDriver) && m.LogDriver != "none" {
 		return cmp.Or(damage, errNeedsEngine)
 	}

@@ -70,8 +70,11 @@ func within(parts ...string) func(path string) bool {
 
 // withDir calls do with a path that leads to a member's present directory, even if that is exchanged or removed meanwhile.
 func (m *member) withDir(do func(dir string) error) error {
+	changed := refuse(http.StatusConflict, "container %s has changed meanwhile: try again", m.Name)
 	dir, err := os.Open(m.dir)
-	if err != nil {
+	if errors.Is(err, fs.ErrNotExist) {
+		return changed
+	} else if err != nil {
 		return err
 	}
 	defer dir.Close()
@@ -83,7 +86,7 @@ func (m *member) withDir(do func(dir string) error) error {
 	before, _ := dir.Stat() // without one of the two, the files differ
 	after, _ := os.Stat(m.dir)
 	if !os.SameFile(before, after) {
-		return refuse(http.StatusConflict, "container %s has changed meanwhile: try again", m.Name)
+		return changed
 	}
 	return err
 }

@@ -23,6 +23,8 @@ const blockSize = 64 << 10
 
 var fileName = regexp.MustCompile(`^log(\.\d+(\.gz)?)?$`)
 
+var errRemoved = errors.New("the container was removed or recreated meanwhile: try again")
+
 // section is the end of one of a log's files.
 type section struct {
 	format format
@@ -104,6 +106,9 @@ func (l Log) read(ctx context.Context, tail int, visit func(entry) error) error 
 func (l Log) listFiles() (names []string, err error) {
 	files, err := os.ReadDir(l.Dir)
 	if errors.Is(err, fs.ErrNotExist) {
+		if _, err := os.Stat(filepath.Dir(l.Dir)); err != nil {
+			return nil, errRemoved
+		}
 		return nil, nil
 	}
 	for _, f := range files {

@@ -141,6 +141,9 @@ func TestOnlyAMissingLogIsEmpty(t *testing.T) {
 	expect(t, l, "", fmt.Sprintln("Error grabbing logs:", io.ErrUnexpectedEOF))
 	must(t, os.RemoveAll(l.Dir))
 	expect(t, l, "", "")
+
+	l.Dir = filepath.Join(l.Dir, "log") // of a container that is gone
+	expect(t, l, "", fmt.Sprintln("Error grabbing logs:", errRemoved))
 }
 
 func TestAnUnreadableLogEndsWithAFailure(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 // Log is the log of a container that does not run.
 type Log struct {
 	// Dir has the files "log", "log.1", "log.2.gz" and so on. Without the directory, the log is empty.
+	// Without its parent, the container has been removed.
 	Dir    string
 	Driver string
 	HasTTY bool
