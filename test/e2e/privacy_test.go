@@ -124,7 +124,7 @@ const (
 
 	// listThings shows what a colleague's request could have changed.
 	listThings = `{ ddocker ps -a --mine --no-trunc --format '{{.ID}} {{.Names}} {{.State}} {{.Networks}}'; ddocker diff nb
-		ddocker images -a --no-trunc --format '{{.ID}} {{.Repository}}'; ddocker volume ls -q; ddocker network ls -q
+		ddocker images -a --no-trunc --format '{{.ID}} {{.Repository}}'; ddocker volume ls -q --mine; ddocker network ls -q
 		ddocker dataset ls -q; ddocker backup ls -q; } | sort`
 
 	sharing = "ddocker image %[1]s " + builtName + "; ddocker dataset %[1]s data; ddocker jobs %[1]s train"
