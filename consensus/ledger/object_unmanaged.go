@@ -90,7 +90,8 @@ func (l *Ledger) HasReportedVolume(node, name string) bool {
 		return false
 	}
 	at, isListed := slices.BinarySearch(n.UnmanagedVolumes, name)
-	return isListed || at == MaxReportedVolumes || l.hasReportedNamesake(n, []objectKey{{Volume, name}})
+	isMadeUp := anonymous.MatchString(name) || laterTry.MatchString(name) // a search for a free name must end
+	return isListed || at == MaxReportedVolumes && !isMadeUp || l.hasReportedNamesake(n, []objectKey{{Volume, name}})
 }
 
 // IsAdoptedVolume reports whether the object is a named volume from outside the cluster that moves like the cluster's own.

@@ -67,9 +67,20 @@ func (n *Objects) ReportVolumes(ctx context.Context) error {
 		return err
 	}
 	defer n.reporting.Release()
+	mine, leftovers := n.objectsHere() // first, because the ledger may have forgotten them when the list arrives
 	listed, isComplete, err := n.Cfg.Engine.ListVolumes(ctx)
 	if err != nil {
 		return err
+	}
+	for _, o := range mine {
+		if o.Kind == ledger.Volume {
+			delete(listed, o.Name)
+		}
+	}
+	for _, f := range leftovers {
+		if f.Kind == ledger.Volume {
+			delete(listed, f.Name)
+		}
 	}
 
 	var known, names []string
