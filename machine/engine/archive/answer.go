@@ -57,7 +57,8 @@ func (a *Archive) answer(w http.ResponseWriter, c *call) error {
 // sendLog sends what can be read of a damaged log, too, and then fails.
 func (a *Archive) sendLog(w http.ResponseWriter, c *call) error {
 	m := c.member
-	log, from := logs.Log{Dir: m.path(partLog), Driver: m.LogDriver, HasTTY: m.HasTTY}, map[string]int64{}
+	log := logs.Log{Dir: m.path(partLog), Driver: m.LogDriver, HasTTY: m.HasTTY, IsRemoved: func() bool { return !a.Has(m.id) }}
+	from := map[string]int64{}
 	for name, offset := range log.FindOffsets(c.Request, c.version) { // the tail of a huge log must not wait for all of it
 		from[partLog+"/"+name] = offset
 	}

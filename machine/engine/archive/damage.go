@@ -70,10 +70,9 @@ func within(parts ...string) func(path string) bool {
 
 // withDir calls do with a path that leads to a member's present directory, even if that is exchanged or removed meanwhile.
 func (m *member) withDir(do func(dir string) error) error {
-	changed := refuse(http.StatusConflict, "container %s has changed meanwhile: try again", m.Name)
 	dir, err := os.Open(m.dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		return changed
+		return m.refuseAsChanged()
 	} else if err != nil {
 		return err
 	}
@@ -86,9 +85,13 @@ func (m *member) withDir(do func(dir string) error) error {
 	before, _ := dir.Stat() // without one of the two, the files differ
 	after, _ := os.Stat(m.dir)
 	if !os.SameFile(before, after) {
-		return changed
+		return m.refuseAsChanged()
 	}
 	return err
+}
+
+func (m *member) refuseAsChanged() error {
+	return refuse(http.StatusConflict, "container %s has changed meanwhile: try again", m.Name)
 }
 
 // recordChecksums reads the files of a member that has no checksums yet. It does not need the member's turn.
@@ -147,6 +150,9 @@ func (a *Archive) verifyFrom(ctx context.Context, m *member, selects func(path s
 		}
 		return err
 	})
+	if !a.Has(m.id) { // on a full disk, its files are deleted in place
+		return m.refuseAsChanged()
+	}
 	if damage, is := errors.AsType[*damageError](err); is {
 		a.setDamage(m.id, damage)
 	}

@@ -66,7 +66,7 @@ func (a *Archive) download(w http.ResponseWriter, c *call) error {
 			_, gone = a.cfg.Disks.Volume(ctx, point.Name)
 		}
 	}
-	if gone != nil || !os.SameFile(before, after) {
+	if gone != nil || !os.SameFile(before, after) || !a.Has(m.id) {
 		return refuse(http.StatusConflict, "container %s has changed during the copy: try again", m.Name)
 	}
 	return err

@@ -65,7 +65,9 @@ func (a *Archive) drop(ctx context.Context, id string) error {
 	a.clearScratch(ctx, id)
 	err := a.moveToScratch(id)
 	if errors.Is(err, syscall.ENOSPC) { // a removal must work on a full disk
-		err = errors.Join(tree.Remove(ctx, a.path(dirMembers, id, partLog)), tree.Remove(ctx, a.path(dirMembers, id, partLayer)), a.moveToScratch(id))
+		if err = a.removeRecords(id); err == nil {
+			err = tree.Remove(ctx, a.path(dirMembers, id))
+		}
 	}
 	if err == nil {
 		err = durable.Sync(a.path(dirMembers))
@@ -84,10 +86,21 @@ func (a *Archive) moveToScratch(id string) error {
 	if err := os.MkdirAll(a.path(dirScratch), 0o700); err != nil {
 		return err
 	}
+	return a.unlist(id, func() error { return os.Rename(from, to) })
+}
 
+// removeRecords begins a removal in place. Afterwards no request takes what is left for a whole member, not even after a crash.
+func (a *Archive) removeRecords(id string) error {
+	record := a.path(dirMembers, id, fileRecord)
+	err := a.unlist(id, func() error { return errors.Join(os.RemoveAll(record+suffixSpare), os.RemoveAll(record)) })
+	return cmp.Or(err, durable.Sync(a.path(dirMembers, id)))
+}
+
+// unlist takes a member out of the index. To [Archive.Has], that happens together with the change on the disk.
+func (a *Archive) unlist(id string, changeDisk func() error) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if err := os.Rename(from, to); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := changeDisk(); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	a.index.drop(id)

@@ -105,10 +105,10 @@ func (l Log) read(ctx context.Context, tail int, visit func(entry) error) error 
 // listFiles returns the names of the log's files, the newest first.
 func (l Log) listFiles() (names []string, err error) {
 	files, err := os.ReadDir(l.Dir)
+	if l.IsRemoved != nil && l.IsRemoved() {
+		return nil, errRemoved
+	}
 	if errors.Is(err, fs.ErrNotExist) {
-		if _, err := os.Stat(filepath.Dir(l.Dir)); err != nil {
-			return nil, errRemoved
-		}
 		return nil, nil
 	}
 	for _, f := range files {

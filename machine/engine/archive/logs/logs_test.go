@@ -142,7 +142,7 @@ func TestOnlyAMissingLogIsEmpty(t *testing.T) {
 	must(t, os.RemoveAll(l.Dir))
 	expect(t, l, "", "")
 
-	l.Dir = filepath.Join(l.Dir, "log") // of a container that is gone
+	l.IsRemoved = func() bool { return true }
 	expect(t, l, "", fmt.Sprintln("Error grabbing logs:", errRemoved))
 }
 

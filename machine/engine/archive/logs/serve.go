@@ -14,10 +14,11 @@ import (
 // Log is the log of a container that does not run.
 type Log struct {
 	// Dir has the files "log", "log.1", "log.2.gz" and so on. Without the directory, the log is empty.
-	// Without its parent, the container has been removed.
 	Dir    string
 	Driver string
 	HasTTY bool
+	// IsRemoved reports whether the container's removal has begun, so that files may be missing. It may be nil.
+	IsRemoved func() bool
 }
 
 // Reads reports whether this package knows the files of a log driver.
