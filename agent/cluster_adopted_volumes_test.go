@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"fmt"
 	"net/http"
 	"os"
 	"strings"
@@ -142,5 +143,36 @@ func TestNoEmptyVolumeTakesTheNameOfOneOnASilentHost(t *testing.T) {
 		s.split(s.far)
 		time.Sleep(sweptWithin)
 		s.must(mount("", "db", "home"))
+	})
+}
+
+func TestASilentHostKeepsTheNamesThatDoNotFitIntoItsReport(t *testing.T) {
+	withStoreroom(t, func(t *testing.T, s storeroom) {
+		create := func(h *member, name string) {
+			_, err := h.engine().VolumeCreate(s.soon(), volume.CreateOptions{Name: name})
+			s.must(err)
+		}
+		for i := range ledger.MaxReportedVolumes {
+			create(s.far, fmt.Sprintf("home-%04d", i))
+		}
+		create(s.far, "work--2")
+		s.storeOutside(s.hosts[0], "first")
+		s.storeOutside(s.hosts[1], "second")
+		s.must(s.chownVolume("to=kim&names=n1/home"))
+		create(s.hosts[0], "runs")
+		create(s.hosts[1], "runs")
+		s.must(s.chownVolume("to=kim&names=n1/runs"))
+		time.Sleep(2 * time.Minute)
+		s.split(s.far)
+		time.Sleep(sweptWithin)
+
+		_, err := s.entry.dockerOf("").VolumeCreate(s.soon(), volume.CreateOptions{Name: "work--2"})
+		s.wantError(err, "host n3 does not answer")
+		s.wantError(s.chownVolume("to=bob&names=n2/runs&rename=1"), "that runs--bob may be one of them")
+		s.must(s.chownVolume("to=bob&names=n2/home&rename=1")) // home--bob would be in the report
+
+		s.net.Heal()
+		time.Sleep(sweptWithin)
+		s.must(s.chownVolume("to=bob&names=n2/runs&rename=1"))
 	})
 }

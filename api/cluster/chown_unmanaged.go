@@ -54,7 +54,12 @@ func (a *Cluster) addUnmanaged(ctx context.Context, plan *chownPlan, f objects.F
 		key = ledger.PrivateVolume(ledger.VolumeName(f.Name), plan.To, try)
 		_, isPlanned := plan.Found[key]
 		isKnown := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.VolumeNamed(key) != nil || l.LeftVolume(key) != nil })
-		if !isPlanned && !isKnown && len(a.objects.FindUnmanaged(ctx, ledger.Volume, key)) == 0 {
+		if isPlanned || isKnown {
+			continue
+		}
+		if isTaken, err := a.objects.HasUnmanagedVolume(ctx, key); err != nil {
+			return "", err
+		} else if !isTaken {
 			break
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"github.com/containerd/errdefs"
 
 	"ddocker/api/fleet"
-	"ddocker/api/wire"
 	"ddocker/consensus/ledger"
 )
 
@@ -24,8 +23,9 @@ func (p *restorePlan) avoidTakenNames(from ledger.Point, node string) error {
 
 		isTaken := err == nil && !facts.IsPlaceholder
 		if !isTaken && from.Of.Backup.FoundOf != "" {
-			_, err := p.a.objects.FindObject(ctx, ledger.Volume, name)
-			isTaken = err == nil || wire.IsInvalid(err) // the latter if several hosts have one
+			if isTaken, err = p.a.objects.HasUnmanagedVolume(ctx, name); err != nil {
+				return err
+			}
 		}
 		if !isTaken {
 			return nil

@@ -37,6 +37,8 @@ type Found struct {
 	IsAmbiguous bool
 	// IsMissing says that the engine has turned out not to have it.
 	IsMissing bool
+	// isPresumed says that its host does not answer, and had too many volumes to report them all.
+	isPresumed bool
 }
 
 // pathOf returns Docker's path for an object.

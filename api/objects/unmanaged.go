@@ -32,8 +32,9 @@ func (a *Objects) FindUnmanaged(ctx context.Context, kind ledger.Kind, ref strin
 	}
 	for _, one := range a.Hosts.Each(ctx, pathOf(kind, ref), nil) {
 		if kind == ledger.Volume && isUnanswered(one) {
-			if ledger.See(a.Cfg.Log, func(l *ledger.Ledger) bool { return l.HasReportedVolume(one.ID, ref) }) {
-				list = append(list, Found{Node: one.ID, ID: ref, Name: ref})
+			reported := ledger.See(a.Cfg.Log, func(l *ledger.Ledger) ledger.Reported { return l.FindReportedVolume(one.ID, ref) })
+			if reported != ledger.ReportedAbsent {
+				list = append(list, Found{Node: one.ID, ID: ref, Name: ref, isPresumed: reported == ledger.ReportedUnknown})
 			}
 			continue
 		}
@@ -48,6 +49,18 @@ func (a *Objects) FindUnmanaged(ctx context.Context, kind ledger.Kind, ref strin
 		list = append(list, Found{Node: one.ID, ID: is.ID, Name: is.Name})
 	}
 	return list
+}
+
+// HasUnmanagedVolume is for a search for a free name. It fails where nobody can tell, or that search would never end.
+func (a *Objects) HasUnmanagedVolume(ctx context.Context, name string) (bool, error) {
+	list := a.FindUnmanaged(ctx, ledger.Volume, name)
+	for _, f := range list {
+		if f.isPresumed {
+			return false, wire.Refusef(http.StatusServiceUnavailable, `host %s does not answer, and has so many volumes without an owner `+
+				`that %s may be one of them: try again when "ddocker node ls" shows the host as back`, a.Hosts.Name(f.Node), name)
+		}
+	}
+	return len(list) > 0, nil
 }
 
 // isUnanswered reports whether a host has said neither that it has an object, nor that it lacks it.

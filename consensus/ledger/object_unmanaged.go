@@ -82,16 +82,30 @@ func (l *Ledger) showTravelling(o *Object, name, node string) (shown, travels bo
 	return false, o == nil && l.HasRemnantOf(name, node)
 }
 
-// HasReportedVolume reports whether a node had an unmanaged volume of this name when it last said so, or may have had one beyond
-// the end of a full report. A cache does not count, because an empty one will do.
-func (l *Ledger) HasReportedVolume(node, name string) bool {
+// Reported is what a node has last said of an unmanaged volume.
+type Reported int
+
+// A volume is ReportedUnknown if its name sorts after the end of a full report.
+const (
+	ReportedAbsent Reported = iota
+	ReportedUnknown
+	ReportedPresent
+)
+
+// FindReportedVolume looks a name up in a node's reports. A cache does not count, because an empty one will do.
+func (l *Ledger) FindReportedVolume(node, name string) Reported {
 	n := l.nodes[node]
 	if n == nil || l.IsCache(name) || !l.IsUnmanagedOn(Volume, name, node) {
-		return false
+		return ReportedAbsent
 	}
-	at, isListed := slices.BinarySearch(n.UnmanagedVolumes, name)
-	isMadeUp := anonymous.MatchString(name) || laterTry.MatchString(name) // a search for a free name must end
-	return isListed || at == MaxReportedVolumes && !isMadeUp || l.hasReportedNamesake(n, []objectKey{{Volume, name}})
+
+	switch at, isListed := slices.BinarySearch(n.UnmanagedVolumes, name); {
+	case isListed, l.hasReportedNamesake(n, []objectKey{{Volume, name}}):
+		return ReportedPresent
+	case at == MaxReportedVolumes && !anonymous.MatchString(name):
+		return ReportedUnknown
+	}
+	return ReportedAbsent
 }
 
 // IsAdoptedVolume reports whether the object is a named volume from outside the cluster that moves like the cluster's own.

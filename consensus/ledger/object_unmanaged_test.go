@@ -15,15 +15,15 @@ func TestNamesBeyondAFullReportOfVolumesCountAsTaken(t *testing.T) {
 	l.do(Command{ReportVolumes: &ReportVolumes{Node: "a", Names: names}})
 	l.do(Command{ReportVolumes: &ReportVolumes{Node: "b", Names: names[1:]}})
 
-	for name, want := range map[string]bool{
-		"0data": false, "1m0007": true, "1m0007-old": false, "work": true,
-		PrivateVolume("work", "kim", 2): false, strings.Repeat("f", 64): false,
+	for name, want := range map[string]Reported{
+		"0data": ReportedAbsent, "1m0007": ReportedPresent, "1m0007-old": ReportedAbsent,
+		"work": ReportedUnknown, "work--2": ReportedUnknown, strings.Repeat("f", 64): ReportedAbsent,
 	} {
-		if got := l.HasReportedVolume("a", name); got != want {
-			t.Errorf("%s counts as taken: %t", name, got)
+		if got := l.FindReportedVolume("a", name); got != want {
+			t.Errorf("the report of %s is %d, want %d", name, got, want)
 		}
 	}
-	if l.HasReportedVolume("b", "work") {
+	if l.FindReportedVolume("b", "work") != ReportedAbsent {
 		t.Error("a name counts as taken although the report has room for it")
 	}
 }
