@@ -165,8 +165,7 @@ func (a *Archive) locate(ctx context.Context) error {
 	a.dir, a.opened, a.index = dir, found, newIndex()
 	for _, e := range entries {
 		if wholeID.MatchString(e.Name()) {
-			a.index.members[e.Name()] = nil
-			a.index.isPartial = true
+			a.index.addUnread(e.Name())
 		}
 	}
 	return nil

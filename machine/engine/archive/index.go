@@ -102,6 +102,10 @@ func (x *index) set(id string, e *entry) {
 	}
 }
 
+func (x *index) addUnread(id string) {
+	x.members[id], x.isPartial = nil, true
+}
+
 func (x *index) drop(id string) {
 	if e := x.members[id]; e != nil {
 		for _, t := range e.terms[:e.needs] {

@@ -65,9 +65,13 @@ func (a *Archive) drop(ctx context.Context, id string) error {
 	a.clearScratch(ctx, id)
 	err := a.moveToScratch(id)
 	if errors.Is(err, syscall.ENOSPC) { // a removal must work on a full disk
-		if err = a.removeRecords(id); err == nil {
-			err = tree.Remove(ctx, a.path(dirMembers, id))
-		}
+		err = a.whileUnlisted(id, func() error {
+			dir := a.path(dirMembers, id)
+			if err := errors.Join(tree.Remove(ctx, dir+"/"+partLog), tree.Remove(ctx, dir+"/"+partLayer)); err != nil {
+				return err
+			}
+			return a.moveToScratch(id)
+		})
 	}
 	if err == nil {
 		err = durable.Sync(a.path(dirMembers))
@@ -81,26 +85,31 @@ func (a *Archive) drop(ctx context.Context, id string) error {
 	return nil
 }
 
+// whileUnlisted takes a member out of the index before its removal, so that no request reads what is left of it. If the removal
+// fails, the member is listed again.
+func (a *Archive) whileUnlisted(id string, remove func() error) error {
+	a.mu.Lock()
+	a.index.drop(id)
+	a.mu.Unlock()
+
+	err := remove()
+	if err != nil {
+		a.mu.Lock()
+		a.index.addUnread(id)
+		a.mu.Unlock()
+	}
+	return err
+}
+
 func (a *Archive) moveToScratch(id string) error {
 	from, to := a.path(dirMembers, id), a.path(dirScratch, id)
 	if err := os.MkdirAll(a.path(dirScratch), 0o700); err != nil {
 		return err
 	}
-	return a.unlist(id, func() error { return os.Rename(from, to) })
-}
 
-// removeRecords begins a removal in place. Afterwards no request takes what is left for a whole member, not even after a crash.
-func (a *Archive) removeRecords(id string) error {
-	record := a.path(dirMembers, id, fileRecord)
-	err := a.unlist(id, func() error { return errors.Join(os.RemoveAll(record+suffixSpare), os.RemoveAll(record)) })
-	return cmp.Or(err, durable.Sync(a.path(dirMembers, id)))
-}
-
-// unlist takes a member out of the index. To [Archive.Has], that happens together with the change on the disk.
-func (a *Archive) unlist(id string, changeDisk func() error) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if err := changeDisk(); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := os.Rename(from, to); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	a.index.drop(id)

@@ -10,8 +10,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-
-	"ddocker/machine/files/tree"
 )
 
 func must(t *testing.T, errs ...error) {
@@ -50,16 +48,15 @@ func TestARemovalInPlaceDoesNotMakeALogEmptyOrDamaged(t *testing.T) {
 			t.Fatalf("the log is %q: %v", text, err)
 		}
 
-		must(t, a.removeRecords(m.id), tree.Remove(t.Context(), m.path(partLog, "log")))
-		if text, err := readLog(); err == nil || !strings.Contains(err.Error(), "try again") {
-			t.Errorf("with checksums %t, the log during the removal is %q: %v", hasChecksums, text, err)
-		}
-
-		afterCrash := New(a.cfg, nil)
-		afterCrash.cfg.Recall = func(string) *Remembered { return nil }
-		must(t, afterCrash.locate(t.Context()))
-		if !afterCrash.IsDamaged(m.id) {
-			t.Errorf("with checksums %t, half a member passes for a whole one", hasChecksums)
+		err := a.whileUnlisted(m.id, func() error {
+			must(t, os.Remove(m.path(partLog, "log")))
+			if text, err := readLog(); err == nil || !strings.Contains(err.Error(), "try again") {
+				t.Errorf("with checksums %t, the log during the removal is %q: %v", hasChecksums, text, err)
+			}
+			return syscall.EIO
+		})
+		if !a.Has(m.id) {
+			t.Errorf("the member cannot be removed again after %v", err)
 		}
 	}
 }
