@@ -118,11 +118,21 @@ func (c *caravan) judgePlace(t *traveller, on *simHost) {
 		return
 	}
 	switch open = slices.DeleteFunc(open, func(w *moveRequest) bool { return w.to != "" && w.to != on.name }); {
-	case len(open) == 0:
+	case len(open) == 0 && !t.awaitsGPUForRetry():
 		c.wrong("%s has moved unasked from %s to %s", t.name, from.name, on.name)
 	case len(open) == 1 && !open[0].relocates:
 		open[0].seen = true
 	}
+}
+
+// awaitsGPUForRetry reports whether a job's member with a GPU was started again and does not run yet. The queue moves such a member
+// if its host stays full.
+func (t *traveller) awaitsGPUForRetry() bool {
+	var ended time.Duration
+	for _, run := range t.trips {
+		ended = max(ended, run.to)
+	}
+	return t.Job && t.GPU && ended != never && hasAny(t.starts, ended)
 }
 
 // noteOutcome records what the owner was told about a move.
