@@ -51,13 +51,14 @@ func (a *Objects) FindUnmanaged(ctx context.Context, kind ledger.Kind, ref strin
 	return list
 }
 
-// HasUnmanagedVolume is for a search for a free name. It fails where nobody can tell, or that search would never end.
+// HasUnmanagedVolume reports whether any host has an unmanaged volume of this name. It fails if the name sorts after the end of a
+// silent host's full report. All such names count as taken, so a search for a free one would never end.
 func (a *Objects) HasUnmanagedVolume(ctx context.Context, name string) (bool, error) {
 	list := a.FindUnmanaged(ctx, ledger.Volume, name)
 	for _, f := range list {
 		if f.isPresumed {
 			return false, wire.Refusef(http.StatusServiceUnavailable, `host %s does not answer, and has so many volumes without an owner `+
-				`that %s may be one of them: try again when "ddocker node ls" shows the host as back`, a.Hosts.Name(f.Node), name)
+				`that %s may be one of them: try again when "ddocker nodes" shows the host as alive`, a.Hosts.Name(f.Node), name)
 		}
 	}
 	return len(list) > 0, nil
