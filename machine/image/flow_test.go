@@ -176,6 +176,8 @@ func TestALineLeadsNewcomersToItsLast(t *testing.T) {
 		{"f", whole, false, ""},
 		{"f", whole, false, ""}, // it cannot follow itself
 		{"g", whole, false, "f"},
+		{"f", whole, false, ""}, // nor a node that follows it
+		{"i", whole, false, "f"},
 	} {
 		if to, _ := ls.join(p, newcomer{c.node, c.asked, size, c.direct}); to != c.want {
 			t.Errorf("%q from %d is redirected to %q, not %q", c.node, c.asked.from, to, c.want)

@@ -1,6 +1,7 @@
 package image
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,7 +21,7 @@ type line struct {
 	size   int64     // of the layer
 	sends  int       // how many nodes receive the layer from this host
 	lead   *sending  // the transfer to the first node of the chain
-	tail   string    // the last node of the chain: the next newcomer follows it
+	nodes  []string  // those that have joined, each once: the next newcomer follows the last
 	behind int64     // bytes that this host sent to late nodes so that they could join the chain
 	idle   time.Time // when this host last stopped sending
 }
@@ -46,7 +47,8 @@ func (ls *lines) join(p part, n newcomer) (forwarder string, s *sending) {
 	defer ls.mu.Unlock()
 	l := ls.byOf[p]
 	if l != nil && !n.direct && l.takes(n) {
-		forwarder, l.tail = l.tail, n.node
+		forwarder = l.tail()
+		l.add(n.node)
 		return forwarder, nil
 	}
 	if l == nil {
@@ -60,16 +62,30 @@ func (ls *lines) join(p part, n newcomer) (forwarder string, s *sending) {
 	s = &sending{}
 	s.pos.Store(n.asked.from)
 	if n.asked.to == n.size {
-		l.lead, l.tail = s, n.node
+		l.lead = s
+		l.add(n.node)
 	} else {
 		l.behind += n.asked.to - n.asked.from
 	}
 	return "", s
 }
 
-// takes reports whether a newcomer can join the end of the chain.
+func (l *line) add(node string) {
+	l.nodes = append(slices.DeleteFunc(l.nodes, func(other string) bool { return other == node }), node)
+}
+
+// tail returns the last node of the chain, or "" if that is unknown.
+func (l *line) tail() string {
+	if len(l.nodes) == 0 {
+		return ""
+	}
+	return l.nodes[len(l.nodes)-1]
+}
+
+// takes reports whether a newcomer can join the end of the chain. One that has joined before cannot, because the nodes
+// behind it may be waiting for it.
 func (l *line) takes(n newcomer) bool {
-	if n.node == "" || l.tail == "" || l.tail == n.node {
+	if n.node == "" || l.tail() == "" || slices.Contains(l.nodes, n.node) {
 		return false
 	}
 	late := l.lead.pos.Load() - n.asked.from
