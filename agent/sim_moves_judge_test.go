@@ -118,21 +118,26 @@ func (c *caravan) judgePlace(t *traveller, on *simHost) {
 		return
 	}
 	switch open = slices.DeleteFunc(open, func(w *moveRequest) bool { return w.to != "" && w.to != on.name }); {
-	case len(open) == 0 && !t.awaitsGPUForRetry():
+	case len(open) == 0 && !c.isCrowdedOut(t, from):
 		c.wrong("%s has moved unasked from %s to %s", t.name, from.name, on.name)
 	case len(open) == 1 && !open[0].relocates:
 		open[0].seen = true
 	}
 }
 
-// awaitsGPUForRetry reports whether a job's member with a GPU was started again and does not run yet. The queue moves such a member
-// if its host stays full.
-func (t *traveller) awaitsGPUForRetry() bool {
-	var ended time.Duration
-	for _, run := range t.trips {
-		ended = max(ended, run.to)
+// isCrowdedOut reports whether a job's member with a GPU was started again, and another container has had a GPU of its host
+// since. The queue moves such a member if its host stays full.
+func (c *caravan) isCrowdedOut(t *traveller, of *simHost) bool {
+	if !t.Job || !t.GPU || len(t.trips) == 0 {
+		return false
 	}
-	return t.Job && t.GPU && ended != never && hasAny(t.starts, ended)
+	last := t.trips[len(t.trips)-1]
+	if last.isOpen() || !hasAny(t.starts, last.to) {
+		return false
+	}
+	return slices.ContainsFunc(c.travellers, func(other *traveller) bool {
+		return other.GPU && slices.ContainsFunc(other.trips, func(run *trip) bool { return run.host == of && run.to > last.to })
+	})
 }
 
 // noteOutcome records what the owner was told about a move.
