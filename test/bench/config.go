@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os/exec"
 	"strings"
@@ -32,13 +33,12 @@ func (b *bench) config(ctx context.Context, c *cluster) error {
 	if err != nil {
 		return fmt.Errorf("%w: %s", err, usual)
 	}
-	if err := b.withBefore(ctx, c, b.compareConfig); err != nil {
-		return err
+
+	failure := b.withBefore(ctx, c, b.compareConfig)
+	if out, err := c.runConfig(ctx, usual, "apply", "--yes", "-"); err != nil {
+		return errors.Join(failure, fmt.Errorf("restore the settings: %w: %s", err, out))
 	}
-	if out, err := c.runConfig(ctx, usual, "apply", "-"); err != nil {
-		return fmt.Errorf("%w: %s", err, out)
-	}
-	return nil
+	return failure
 }
 
 // compareConfig reports the kind of file that takes our program longest, and all kinds together.
@@ -54,7 +54,6 @@ func (b *bench) compareConfig(ctx context.Context, sides [2]*cluster) error {
 		{"words in allow", `{"allow": [`, `"sysctl=%d"`, `]}`, ""},
 		{"unknown words", `{"allow": [`, `"word%d"`, `]}`, "more mistakes"},
 		{"bind_roots", `{"bind_roots": [`, `"/r/%d"`, `]}`, ""},
-		{"unknown fields", `{`, `"field%d": 1`, `}`, "more mistakes"},
 	} {
 		file := largeSettings(kind.start, kind.format, kind.end)
 		var took [2]sample
@@ -78,7 +77,7 @@ func (b *bench) compareConfig(ctx context.Context, sides [2]*cluster) error {
 			all[side].values = append(all[side].values, took[side].values...)
 		}
 	}
-	b.paired("ddocker config apply, 1 MiB, the slowest of 9 kinds of file ("+worstKind+")", worst)
+	b.paired("ddocker config apply, 1 MiB, the slowest of 8 kinds of file ("+worstKind+")", worst)
 	b.paired("  all kinds", all)
 	return nil
 }

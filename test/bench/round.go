@@ -31,11 +31,12 @@ type backupRounds struct {
 
 // roundCost describes one round of backups.
 type roundCost struct {
-	made, expired int
-	cpu, took     time.Duration
+	made      int
+	cpu, took time.Duration
 }
 
-// round compares a round of backups of 500 volumes with a round of 50.
+// round compares a round of backups of 500 volumes with a round of 50. No point expires in them, because those that
+// were asked for stay for a week.
 func (b *bench) round(ctx context.Context, l *lab.Lab) error {
 	c, err := b.startThree(ctx, l, b.bin)
 	if err != nil {
@@ -55,23 +56,23 @@ func (b *bench) round(ctx context.Context, l *lab.Lab) error {
 
 		for played := 0; len(cpu[i].values) < b.few(); played++ {
 			if played > r.keep+2*b.few()+2 {
-				return fmt.Errorf("after %d rounds, a round does not yet make and expire one point for each of %d volumes", played, size)
+				return fmt.Errorf("after %d rounds, a round does not yet make one point for each of %d volumes", played, size)
 			}
 			cost, err := r.play(ctx)
 			if err != nil {
 				return err
 			}
-			b.say("%d volumes: %d points made and %d expired in %.1f s, with %.1f s of CPU", size, cost.made, cost.expired, cost.took.Seconds(), cost.cpu.Seconds())
+			b.say("%d volumes: %d points made in %.1f s, with %.1f s of CPU", size, cost.made, cost.took.Seconds(), cost.cpu.Seconds())
 
 			// The first rounds only fill the history, and may include the early renewals of a new backup.
-			if cost.made == size && cost.expired == size {
+			if played >= r.keep && cost.made == size {
 				cpu[i].add(cost.cpu)
 				took[i].add(cost.took)
 			}
 		}
 	}
 
-	b.ratio(fmt.Sprintf("CPU of agents and engines in a round of backups with --keep %d: %d volumes ÷ %d", r.keep, sizes[1], sizes[0]), cpu[1], cpu[0], 12)
+	b.ratio(fmt.Sprintf("CPU of agents and engines in a round of backups after %d earlier ones: %d volumes ÷ %d", r.keep, sizes[1], sizes[0]), cpu[1], cpu[0], 12)
 	b.ratio("  its time", took[1], took[0], 12)
 	return nil
 }
@@ -192,10 +193,10 @@ func (r *backupRounds) askForAll(ctx context.Context) error {
 	return nil
 }
 
-// watch follows the backup host's log, and measures from the first new point to the last new or expired point. The time in which
+// watch follows the backup host's log, and measures from the first new point to the last. The time in which
 // the holder returns is left out, because a fixed cost would make the ratio smaller.
 func (r *backupRounds) watch(ctx context.Context, log io.Reader) (cost roundCost, err error) {
-	const quiet = 5 * time.Second // several sweeps for expired points
+	const quiet = 5 * time.Second // for further points
 	var began time.Time
 	var usedBefore time.Duration
 
@@ -209,8 +210,8 @@ func (r *backupRounds) watch(ctx context.Context, log io.Reader) (cost roundCost
 		if strings.Contains(news, "backup failed") {
 			return cost, fmt.Errorf("%s: %s", r.to, news)
 		}
-		made, expired := strings.Count(news, "backup made"), strings.Count(news, "reason=expired")
-		if made+expired == 0 {
+		made := strings.Count(news, "backup made")
+		if made == 0 {
 			continue
 		}
 
@@ -221,7 +222,7 @@ func (r *backupRounds) watch(ctx context.Context, log io.Reader) (cost roundCost
 		if cost.made == 0 {
 			began, usedBefore = time.Now(), used
 		}
-		cost = roundCost{made: cost.made + made, expired: cost.expired + expired, cpu: used - usedBefore, took: time.Since(began)}
+		cost = roundCost{made: cost.made + made, cpu: used - usedBefore, took: time.Since(began)}
 		if cost.made > len(r.volumes) { // early renewals have begun, so this round will not count
 			break
 		}

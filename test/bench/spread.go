@@ -3,10 +3,8 @@ package main
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"os/exec"
 	"strings"
 	"time"
 
@@ -96,8 +94,8 @@ func (b *bench) streamEncrypted(ctx context.Context, c *cluster, hosts, containe
 }
 
 func (b *bench) streamPlain(ctx context.Context, c *cluster, hosts, containers way) (err error) {
-	defer func() { err = errors.Join(err, b.setEncryption(ctx, c, "on")) }()
-	if err := b.setEncryption(ctx, c, "off"); err != nil {
+	defer func() { err = errors.Join(err, c.setEncryption(ctx, "on")) }()
+	if err := c.setEncryption(ctx, "off"); err != nil {
 		return err
 	}
 	soon, cancel := context.WithTimeout(ctx, patience)
@@ -139,22 +137,8 @@ func (c *cluster) onGigabit(ctx context.Context, measure func() error) error {
 	return errors.Join(measure(), c.lab.Do("mend", strings.TrimPrefix(c.far(), "h")))
 }
 
-func (b *bench) setEncryption(ctx context.Context, c *cluster, word string) error {
-	config := func(args ...string) *exec.Cmd {
-		return exec.CommandContext(ctx, b.bin, append([]string{"-H", "unix://" + c.entry().socket, "config"}, args...)...)
-	}
-	text, err := config("show").Output()
-	var settings map[string]any
-	if err := errors.Join(err, json.Unmarshal(text, &settings)); err != nil {
-		return fmt.Errorf("read the settings: %w", err)
-	}
-	settings["network_encryption"] = word
-	if text, err = json.Marshal(settings); err != nil {
-		return err
-	}
-	apply := config("apply", "-")
-	apply.Stdin = bytes.NewReader(text)
-	if out, err := apply.CombinedOutput(); err != nil {
+func (c *cluster) setEncryption(ctx context.Context, word string) error {
+	if out, err := c.runConfig(ctx, nil, "set", "--yes", "network_encryption", word); err != nil {
 		return fmt.Errorf("turn encryption %s: %w: %s", word, err, out)
 	}
 	return nil
