@@ -262,6 +262,9 @@ func (w *world) mismatches(placed []*ledger.Placement, excused map[string]bool) 
 			byContainer[p.Container] = p
 		}
 	}
+	isExpired := func(placement string) bool { // its host must remove what is left of it
+		return ledger.See(w.hosts[0].inside().Log, func(l *ledger.Ledger) bool { return l.Expired(placement) })
+	}
 	for _, h := range w.hosts {
 		rows, err := h.listHeld()
 		if err != nil {
@@ -270,7 +273,7 @@ func (w *world) mismatches(placed []*ledger.Placement, excused map[string]bool) 
 		for _, r := range rows {
 			id := r.Labels["ddocker.placement"]
 			switch p := byContainer[r.ID]; {
-			case id == "" || excused[r.ID]:
+			case id == "" || excused[r.ID] && !isExpired(id):
 			case p == nil || p.ID != id && p.Given.IsZero(): // the label of an enlisted container names another placement
 				if at := slices.IndexFunc(placed, func(p *ledger.Placement) bool { return p.ID == id }); at >= 0 {
 					id = fmt.Sprintf("%s of %s, which has %.12s and had %v, %v", id, placed[at].Node, placed[at].Container, placed[at].Was, placed[at].Tried)
