@@ -654,6 +654,7 @@ func (c *caravan) clear(keeps func(*traveller) bool) {
 		c.change(func() { is = c.find(name) != nil })
 		return is
 	}
+	var failed []string // names whose removal has failed
 	for _, wrong := range c.await(func() (wrong []string) {
 		rows, _ := docker.ContainerList(c.soon(), container.ListOptions{All: true}) // the engines are asked below
 		for _, r := range rows {
@@ -662,7 +663,10 @@ func (c *caravan) clear(keeps func(*traveller) bool) {
 				if owner := r.Labels[protocol.LabelOwner]; c.desks[owner] != nil { // another user's removal would keep the backup
 					by = c.machines[0].dockerOf(owner)
 				}
-				c.note(-1, "rm %s: %v", r.Names[0], by.ContainerRemove(c.soon(), r.ID, container.RemoveOptions{Force: true, RemoveVolumes: true}))
+				err := by.ContainerRemove(c.soon(), r.ID, container.RemoveOptions{Force: true, RemoveVolumes: true})
+				if c.note(-1, "rm %s: %v", r.Names[0], err); err != nil {
+					failed = append(failed, strings.TrimPrefix(r.Names[0], "/"))
+				}
 			}
 		}
 		all := c.listCopies(nil)
@@ -672,7 +676,7 @@ func (c *caravan) clear(keeps func(*traveller) bool) {
 				c.note(-1, "rm volume %s: %v", v.Name, c.removeVolume(v.Name))
 			}
 		}
-		c.removeExpiringBackups(protocol.PathBackups, protocol.PathBackup)
+		c.removeExpiringBackups(protocol.PathBackups, protocol.PathBackup, failed...)
 		c.removeExpiringBackups(protocol.PathVolumeBackups, protocol.PathVolumeBackup)
 		for _, e := range all {
 			if !stays(e.Name) {
@@ -697,13 +701,14 @@ func (c *caravan) removeVolume(name string) error {
 }
 
 // removeExpiringBackups deletes the backups of what its owners have removed, instead of waiting until they expire.
-func (c *caravan) removeExpiringBackups(pathOfAll, pathOfOne string) {
+// If an engine has removed a container and reported a failure, that counts as its own removal, after which a backup does not expire.
+func (c *caravan) removeExpiringBackups(pathOfAll, pathOfOne string, failed ...string) {
 	var list []protocol.ListedBackup
 	by := c.machines[0]
 	_ = by.ask(http.MethodGet, pathOfAll, &list) // the caller repeats this while stages are left
 
 	for _, b := range list {
-		if b.State == protocol.BackupRemoved && !b.Expires.IsZero() {
+		if b.State == protocol.BackupRemoved && (!b.Expires.IsZero() || slices.Contains(failed, b.Name)) {
 			c.note(-1, "end the backup of %s: %v", b.Name, by.ask(http.MethodDelete, protocol.FillPath(pathOfOne, b.ID)+"?force=1", nil))
 		}
 	}
