@@ -88,18 +88,22 @@ func (g *siege) judgeProgress() {
 		case last.from > settled || last.to < b.from || w.asked > settled || w.failovers >= 3:
 		case hasAny(w.stops, last.from) || w.relocations > 0:
 		case w.GPU && (w.Backup || g.isQueued(w)): // with files, it goes only where there is free capacity
-		case w.Replica && g.hasReplicaMoved(settled): // it may have gone to the standby
+		case w.Replica && g.hasReplicaOnStandby(w, settled):
 		default:
 			g.wrong("%s does not run again, although %s has been silent to a quorum since %v: %s", w.name, b.host.name, b.from, g.explain(w))
 		}
 	}
 }
 
-// hasReplicaMoved reports whether the owner of a replica has brought it to another host since that time.
-func (g *siege) hasReplicaMoved(since time.Duration) bool {
-	return slices.ContainsFunc(g.wards, func(w *ward) bool {
-		last := w.lastRun()
-		return w.Replica && w.moved && last != nil && last.from > since && last.host != w.runs[0].host
+// hasReplicaOnStandby reports whether an owner has moved another replica to the ward's standby host since that time.
+func (g *siege) hasReplicaOnStandby(w *ward, since time.Duration) bool {
+	var standby string
+	g.viewPlacement(w, func(l *ledger.Ledger, p *ledger.Placement) {
+		standby = l.NodeName(l.ProtectionOf(p, time.Now()).Standby)
+	})
+	return slices.ContainsFunc(g.wards, func(other *ward) bool {
+		last := other.lastRun()
+		return other.Replica && other.moved && last != nil && last.from > since && last.host.name == standby
 	})
 }
 

@@ -654,7 +654,7 @@ func (c *caravan) clear(keeps func(*traveller) bool) {
 		c.change(func() { is = c.find(name) != nil })
 		return is
 	}
-	var failed []string // names whose removal has failed
+	var failed []string // names whose removal an engine has carried out and denied
 	for _, wrong := range c.await(func() (wrong []string) {
 		rows, _ := docker.ContainerList(c.soon(), container.ListOptions{All: true}) // the engines are asked below
 		for _, r := range rows {
@@ -664,7 +664,7 @@ func (c *caravan) clear(keeps func(*traveller) bool) {
 					by = c.machines[0].dockerOf(owner)
 				}
 				err := by.ContainerRemove(c.soon(), r.ID, container.RemoveOptions{Force: true, RemoveVolumes: true})
-				if c.note(-1, "rm %s: %v", r.Names[0], err); err != nil {
+				if c.note(-1, "rm %s: %v", r.Names[0], err); strings.Contains(fmt.Sprint(err), "after the fact") {
 					failed = append(failed, strings.TrimPrefix(r.Names[0], "/"))
 				}
 			}
